@@ -100,8 +100,16 @@ pub enum Action<'a> {
 /// Starts a root shell on the remote host, whatever the login user and the login shell are.
 const AS_ROOT: &str = "exec sh -c '[ \"$(id -u)\" = 0 ] || exec sudo -n sh -s; exec sh -s'";
 
-/// Keeps needrestart from restarting the service that runs an update.
-const PATCHING: &[&str] = &["NEEDRESTART_SUSPEND"];
+/// What a package manager needs to reach its mirrors. The first keeps needrestart from restarting the service that runs an update.
+const PATCHING: &[&str] = &[
+    "NEEDRESTART_SUSPEND",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "NO_PROXY",
+    "http_proxy",
+    "https_proxy",
+    "no_proxy",
+];
 
 /// What a program of the user needs to find its settings and to reach other hosts.
 const OF_USER: &[&str] = &[

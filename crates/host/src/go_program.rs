@@ -23,6 +23,12 @@ pub fn build_info(host: &dyn Observe, program: &Path) -> Result<Option<String>, 
     Ok(parse(&host.read_part(program, offset, LONGEST)?))
 }
 
+/// Like [`build_info`], for a program in memory.
+pub fn build_info_in(program: &[u8]) -> Option<String> {
+    let data = program.get(usize::try_from(writable_data(program)?).ok()?..)?;
+    parse(data.get(..LONGEST).unwrap_or(data))
+}
+
 /// The file offset of the first writable segment of an ELF file.
 fn writable_data(headers: &[u8]) -> Option<u64> {
     const ELF_64_BIT_LITTLE_ENDIAN: &[u8] = b"\x7fELF\x02\x01";

@@ -1,5 +1,7 @@
 //! Package managers, and the command that each one needs for an action.
 
+use std::path::Path;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Observe;
@@ -8,15 +10,8 @@ use crate::commands::Invocation;
 /// Makes apt wait up to 600 s for another program to release the dpkg lock.
 const APT_LOCK_TIMEOUT: &str = "DPkg::Lock::Timeout=600";
 
-/// Without the first word, it leaves out what is excluded.
-const DNF_UPDATES: [&str; 6] = [
-    "--setopt=disable_excludes=all",
-    "repoquery",
-    "--quiet",
-    "--upgrades",
-    "--latest-limit=1",
-    "--queryformat=%{name}\t%{evr}\n",
-];
+/// Makes dnf see the packages that are excluded from upgrades. dnf 4 knows the first value, and dnf 5 the second.
+const DNF_WITH_EXCLUDED: &str = "--setopt=disable_excludes=all,*";
 
 /// The ID of the Kubernetes repository in rpm-based package managers.
 pub const REPOSITORY: &str = "kubernetes";
@@ -37,7 +32,7 @@ pub enum PackageManager {
 /// An action of a package manager. Packages are given by name.
 #[derive(Clone, Copy, Debug)]
 pub enum PackageAction<'a> {
-    /// Updates the package index.
+    /// Updates the package index, as far as the sources can be reached.
     Refresh,
     /// Installs packages and their dependencies, even if they are held.
     Install(&'a [String]),
@@ -48,8 +43,22 @@ pub enum PackageAction<'a> {
     Hold(&'a [String]),
     /// Includes packages in system upgrades again.
     Unhold(&'a [String]),
-    /// Prints the updates that remove nothing; `with_held` adds all others. This and the following are only for apt and dnf.
+    /// Updates the whole package index, and fails if a source cannot be read. This and the following are only for apt and dnf.
+    RefreshAll,
+    /// Prints the updates that remove nothing; `with_held` adds all others. dnf always prints all.
     ListUpdates { with_held: bool },
+    /// Prints `kubelet | VERSION | REPOSITORY` for each version that can be installed.
+    ListKubelets,
+    /// Installs other versions of packages, even if they are held or locked, and removes no package.
+    Replace(&'a [String]),
+    /// Only downloads what [`Self::Replace`] would install.
+    Download(&'a [String]),
+    /// Performs an action with the source files in this directory in place of the host's. The indexes of both are kept.
+    WithSources(&'a Path, &'a PackageAction<'a>),
+    /// Only for apt: from now on, the package's version of `path` lies at `aside`. No file is moved.
+    Divert { path: &'a Path, aside: &'a Path },
+    /// Undoes [`Self::Divert`].
+    EndDiversion(&'a Path),
     /// Updates packages, and asks no question. Edited configuration files stay.
     Update(&'a [String]),
     /// Completes installations that were interrupted, or have failed.
@@ -83,10 +92,70 @@ impl PackageManager {
         }
     }
 
+    /// A package with a version such as `1.37.2`, in any build of the distribution.
+    pub fn with_version(self, name: &str, version: &str) -> String {
+        match self {
+            Self::Apt => format!("{name}={version}-*"),
+            Self::Dnf | Self::Yum => format!("{name}-{version}"),
+            Self::Zypper => format!("{name}={version}"),
+        }
+    }
+
+    /// The options with which the package manager reads the source files of a directory.
+    fn source_options(self, directory: &Path) -> Vec<String> {
+        let directory = directory.display();
+        if self != Self::Apt {
+            return vec![format!("--setopt=reposdir={directory}")];
+        }
+        let settings = [
+            "Dir::Etc::SourceList=/dev/null",
+            &format!("Dir::Etc::SourceParts={directory}"),
+            "APT::Get::List-Cleanup=false",
+            "Dir::Cache::pkgcache=",
+            "Dir::Cache::srcpkgcache=",
+        ];
+        settings.map(|setting| format!("--option={setting}")).into()
+    }
+
     /// The command that performs an action.
     pub fn invocation(self, action: PackageAction<'_>) -> Invocation {
         use PackageAction as A;
         let (program, options, names): (_, &[&str], &[String]) = match (self, action) {
+            (_, A::WithSources(directory, action)) => {
+                let invocation = self.invocation(*action);
+                let arguments = [self.source_options(directory), invocation.arguments].concat();
+                return Invocation { arguments, ..invocation };
+            }
+            (_, A::Download(names)) => {
+                let mut invocation = self.invocation(A::Replace(names));
+                invocation
+                    .arguments
+                    .push(if self == Self::Apt { "--download-only" } else { "--downloadonly" }.into());
+                return invocation;
+            }
+            (Self::Apt, A::Replace(names)) => {
+                let mut invocation = self.invocation(A::Install(names));
+                invocation.arguments.push("--no-remove".into());
+                return invocation;
+            }
+            (_, A::Divert { path, aside }) => {
+                let (path, aside) = (path.to_string_lossy(), aside.to_string_lossy());
+                return Invocation::new(
+                    "dpkg-divert",
+                    &["--local", "--no-rename", "--divert", &aside, "--add", &path],
+                );
+            }
+            (_, A::EndDiversion(path)) => {
+                return Invocation::new(
+                    "dpkg-divert",
+                    &["--local", "--no-rename", "--remove", &path.to_string_lossy()],
+                );
+            }
+            // Otherwise apt only warns, and keeps the former index.
+            (Self::Apt, A::RefreshAll) => {
+                ("apt-get", &["update", "--quiet", "--option=APT::Update::Error-Mode=any"], &[])
+            }
+            (Self::Apt, A::ListKubelets) => ("apt-cache", &["madison", "kubelet"], &[]),
             (Self::Apt, A::Refresh) => ("apt-get", &["update", "--quiet"], &[]),
             (Self::Apt, A::Install(names)) => {
                 let options = &[
@@ -142,12 +211,28 @@ impl PackageManager {
             (Self::Apt, A::Complete) => {
                 ("dpkg", &["--configure", "--pending", "--force-confdef", "--force-confold"], &[])
             }
-            (_, A::ListUpdates { with_held: false }) => ("dnf", &DNF_UPDATES[1..], &[]),
-            (_, A::ListUpdates { with_held: true }) => ("dnf", &DNF_UPDATES, &[]),
+            (_, A::RefreshAll) => {
+                ("dnf", &["makecache", "--refresh", "--setopt=*.skip_if_unavailable=false"], &[])
+            }
+            (_, A::ListUpdates { .. }) => {
+                const FORMAT: &str = "--queryformat=%{name}\t%{evr}\n";
+                (
+                    "dnf",
+                    &[DNF_WITH_EXCLUDED, "repoquery", "--quiet", "--upgrades", "--latest-limit=1", FORMAT],
+                    &[],
+                )
+            }
+            (_, A::ListKubelets) => {
+                const FORMAT: &str = "--queryformat=%{name} | %{version} | %{repoid}\n";
+                ("dnf", &[DNF_WITH_EXCLUDED, "repoquery", "--quiet", "--available", FORMAT, "kubelet"], &[])
+            }
+            (_, A::Replace(names)) => {
+                ("dnf", &[DNF_WITH_EXCLUDED, "--disableplugin=versionlock", "install", "--assumeyes"], names)
+            }
             (_, A::Update(names)) => ("dnf", &["upgrade", "--assumeyes"], names),
             // An rpm transaction leaves nothing to configure.
             (_, A::Complete) => ("rpm", &["--version"], &[]),
-            (_, A::AskForReboot) => ("dnf", &["needs-restarting", "-r"], &[]),
+            (_, A::AskForReboot) => ("dnf", &["--quiet", "needs-restarting", "-r"], &[]),
             (Self::Dnf, A::Install(names)) => {
                 ("dnf", &["install", "--assumeyes", "--setopt=disable_excludes=kubernetes"], names)
             }

@@ -47,12 +47,14 @@ pub enum Query<'a> {
     Printed(&'a str),
     /// `kubelet --version`.
     KubeletVersion,
-    /// The version of the `etcd` at this path.
-    EtcdVersion(&'a Path),
+    /// What the program at this path prints for `--version`.
+    ProgramVersion(&'a Path),
     /// The settings that this containerd makes of a file and its imports, or of its default file.
     ContainerdSettings { program: &'a Path, config: Option<&'a Path> },
     /// The URLs of the repositories that apt reads, one per line.
     AptSources,
+    /// The updates that dnf would install, from the index that it has. The status is 100 if there are any.
+    DnfUpdates,
     /// The version of `kubectl`, as JSON.
     KubectlVersion,
     /// Whether the clock is synchronized with a time server.
@@ -72,7 +74,7 @@ impl Query<'_> {
     pub(crate) fn invocation(self, host: &dyn Observe) -> Result<Invocation, HostError> {
         Ok(match self {
             Self::KubeletVersion => Invocation::new("kubelet", &["--version"]),
-            Self::EtcdVersion(program) => Invocation::new(&program.to_string_lossy(), &["--version"]),
+            Self::ProgramVersion(program) => Invocation::new(&program.to_string_lossy(), &["--version"]),
             Self::ContainerdSettings { program, config } => {
                 let config = config.map(|path| format!("--config={}", path.display()));
                 Invocation::new(
@@ -83,6 +85,7 @@ impl Query<'_> {
             Self::AptSources => {
                 Invocation::new("apt-get", &["indextargets", "--no-release-info", "--format", "$(REPO_URI)"])
             }
+            Self::DnfUpdates => Invocation::new("dnf", &["--quiet", "--cacheonly", "check-update"]),
             Self::KubectlVersion => Invocation::new("kubectl", &["version", "--client", "--output=json"]),
             Self::ClockSynchronized => {
                 Invocation::new("timedatectl", &["show", "--property=NTPSynchronized", "--value"])
@@ -165,8 +168,7 @@ impl ServiceManager {
                 Invocation::new("journalctl", &arguments)
             }
             (Self::Systemd, Query::ServiceUnit(service)) => {
-                let properties =
-                    "--property=LoadState,FragmentPath,ExecStart,Environment,EnvironmentFiles,MainPID";
+                let properties = "--property=LoadState,FragmentPath,ExecStart,Environment,EnvironmentFiles,MainPID,DropInPaths,OOMScoreAdjust";
                 Invocation::new("systemctl", &["show", properties, service])
             }
             (
@@ -179,9 +181,10 @@ impl ServiceManager {
             (
                 _,
                 Query::KubeletVersion
-                | Query::EtcdVersion(_)
+                | Query::ProgramVersion(_)
                 | Query::ContainerdSettings { .. }
                 | Query::AptSources
+                | Query::DnfUpdates
                 | Query::KubectlVersion
                 | Query::ClockSynchronized
                 | Query::RpmPackages(_)

@@ -14,6 +14,7 @@ use thiserror::Error;
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::certificates::existing_kubeconfig::ExistingKubeconfigError;
 use crate::actions::host::system_users::{Owner, UsersError};
+use crate::actions::packages::error::PackageError;
 use crate::observed::certificates::files::FileFault;
 use crate::observed::etcd::events::EventsEtcdLost;
 use crate::observed::etcd::members::GateError;
@@ -117,6 +118,9 @@ pub enum ChangeError {
     /// A bundle cannot be used.
     #[error(transparent)]
     Bundle(#[from] PrepareError),
+    /// The Kubernetes packages cannot be upgraded.
+    #[error(transparent)]
+    Packages(#[from] PackageError),
     /// Certificates cannot be renewed.
     #[error("failed to renew certificates")]
     Renewal {
@@ -194,6 +198,7 @@ impl Explain for ChangeError {
             Self::Etcd(e) => e,
             Self::Preflight(e) => e,
             Self::Bundle(e) => e,
+            Self::Packages(e) => e,
             Self::Quorum(e) => e,
             Self::EventsLost(e) => e,
             _ => return None,
@@ -225,7 +230,8 @@ impl Explain for ChangeError {
             | Self::Preflight(_)
             | Self::Quorum(_)
             | Self::EventsLost(_)
-            | Self::Bundle(_) => self.inner_code(),
+            | Self::Bundle(_)
+            | Self::Packages(_) => self.inner_code(),
         }
     }
 

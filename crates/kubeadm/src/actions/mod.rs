@@ -11,6 +11,7 @@ pub mod etcd;
 pub mod host;
 pub mod kubelet;
 pub mod node;
+pub mod packages;
 pub(crate) mod rehearsal;
 pub mod remote;
 pub mod unit;

@@ -11,6 +11,10 @@ use host::service::Query;
 pub struct Service {
     /// The unit file, without its drop-ins.
     pub unit: PathBuf,
+    /// The drop-ins of the unit.
+    pub drop_ins: Vec<PathBuf>,
+    /// How much the service is protected from the out-of-memory killer, from 0 down to -1000.
+    pub oom_score: Option<i32>,
     /// The files that the environment comes from, also missing ones.
     pub environment_files: Vec<PathBuf>,
     /// The environment of the next start.
@@ -49,6 +53,8 @@ impl Service {
         Some(Self {
             executable: directory.and_then(|it| host.read_link(&it.join("exe")).ok()),
             unit: property("FragmentPath").collect(),
+            drop_ins: property("DropInPaths").filter_map(shlex::split).flatten().map(Into::into).collect(),
+            oom_score: property("OOMScoreAdjust").find_map(|score| score.parse().ok()),
             planned: command
                 .unwrap_or_default()
                 .split_whitespace()
@@ -78,7 +84,7 @@ impl Service {
 }
 
 /// Whether this process belongs to a unit.
-pub(crate) fn is_self(host: &dyn Observe, unit: &str) -> bool {
+pub fn is_self(host: &dyn Observe, unit: &str) -> bool {
     let groups = host.read(Path::new("/proc/self/cgroup")).ok().flatten().unwrap_or_default();
     is_of_unit(&String::from_utf8_lossy(&groups), unit)
 }

@@ -19,7 +19,8 @@ pub mod records {
     pub const UPGRADE: &str = "upgrade";
     pub const CGROUP_DRIVER: &str = "cgroup-driver";
     pub const RESTORE: &str = "restore";
-    pub const ALL: [&str; 5] = [INIT, JOIN, UPGRADE, CGROUP_DRIVER, RESTORE];
+    pub const RUNTIME: &str = "runtime";
+    pub const ALL: [&str; 6] = [INIT, JOIN, UPGRADE, CGROUP_DRIVER, RESTORE, RUNTIME];
 
     /// The verb for replacing static Pods. Its target is the backup directory.
     pub const REPLACE: &str = "replace";
@@ -48,11 +49,15 @@ pub enum Condition {
     ClusterRestore,
     /// A `cluster restore` that has stopped this host's etcd member, which still has the former data.
     Halted,
+    /// A patch of this node that is under way or has failed. Packages may be half installed.
+    Patch,
+    /// A change of this node's containerd.
+    Runtime,
 }
 
 impl Condition {
     /// All conditions, in the order of the table's columns.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 11] = [
         Self::Setup,
         Self::Upgrade,
         Self::UpgradeRest,
@@ -62,6 +67,8 @@ impl Condition {
         Self::Encryption,
         Self::ClusterRestore,
         Self::Halted,
+        Self::Patch,
+        Self::Runtime,
     ];
 
     /// Whether it concerns all nodes, and may have begun on another one.
@@ -84,6 +91,15 @@ impl Condition {
                 ("If kubeadm has finished the upgrade", Some("kubewright upgrade node")),
             ],
             Self::Migration => &[RESUME, ("To give it up, run it with the former driver", None)],
+            Self::Patch => &[
+                ("see why it has stopped", Some("journalctl --unit kubewright-patch")),
+                ("To finish it, run the same command again", None),
+                ("To give it up and uncordon the node", Some("kubewright node patch --abort")),
+            ],
+            Self::Runtime => &[
+                ("finish it", Some("kubewright node runtime upgrade --continue")),
+                ("To roll it back", Some("kubewright node runtime rollback")),
+            ],
             Self::Restore => &[("finish it", Some("kubewright etcd reconcile"))],
             Self::Rotation => &[
                 ("see what is next, on a control-plane node", Some("kubewright certs rotate-ca status")),
@@ -132,6 +148,7 @@ impl Unfinished {
     /// The fact as a clause.
     pub fn sentence(&self) -> String {
         match (self.condition, &self.began) {
+            (Condition::Runtime, _) => "a change of containerd was not finished on this machine".into(),
             (_, Some(began)) => {
                 format!("'{}', begun at {began}, was not finished on this machine", self.name)
             }
@@ -148,7 +165,7 @@ impl Unfinished {
 }
 
 /// What this node's own files show. An unreadable record is left to the command that owns it.
-pub(super) fn on_host(context: Context<'_>) -> Vec<Unfinished> {
+pub fn on_host(context: Context<'_>) -> Vec<Unfinished> {
     let recorded = |name: &'static str| {
         let fold = Record::of(context.state_directory, name).load(context.host).ok()?;
         let condition = match name {
@@ -157,6 +174,7 @@ pub(super) fn on_host(context: Context<'_>) -> Vec<Unfinished> {
             records::UPGRADE => Condition::UpgradeRest,
             records::CGROUP_DRIVER => Condition::Migration,
             records::RESTORE => Condition::Restore,
+            records::RUNTIME => Condition::Runtime,
             _ => Condition::Setup,
         };
         Some(Unfinished { condition, name, began: fold.began })
@@ -167,7 +185,17 @@ pub(super) fn on_host(context: Context<'_>) -> Vec<Unfinished> {
         .filter(|(note, _)| context.host.exists(&context.state_directory.join(note)))
         .map(|(_, condition)| Unfinished { condition, name: "cluster restore", began: None });
     let recorded = records::ALL.into_iter().filter_map(recorded);
-    noted.chain(recorded).chain(rotates.then_some(Unfinished::ROTATION)).collect()
+    noted.chain(recorded).chain(patch(context)).chain(rotates.then_some(Unfinished::ROTATION)).collect()
+}
+
+/// The patch whose note has not reached its last stage. A damaged note counts as none, as it does for `node patch`.
+fn patch(context: Context<'_>) -> Option<Unfinished> {
+    let text = context.host.read(&context.state_directory.join(names::PATCH)).ok()??;
+    let note: serde_json::Value = serde_json::from_slice(&text).ok()?;
+    let began =
+        note["began"].as_str()?.parse::<jiff::Timestamp>().ok()?.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
+    let unfinished = Unfinished { condition: Condition::Patch, name: "node patch", began: Some(began) };
+    note["stage"].get("done").is_none().then_some(unfinished)
 }
 
 /// The records of which it is not known whether they are finished, each with the reason.

@@ -22,7 +22,7 @@ use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::kube::lease::{OPERATION, TURN, holder_of};
 use cluster::kube::{Client, Connection};
-pub use condition::{Condition, ENCRYPTION_PLAN, Unfinished, records};
+pub use condition::{Condition, ENCRYPTION_PLAN, Unfinished, on_host as unfinished_on_host, records};
 pub use disagreement::{Disagreement, is_stored_version_stale};
 pub use feature::{Feature, Owned, names};
 use host::Observe;
@@ -152,6 +152,13 @@ pub struct Summary {
 pub struct Remark {
     pub message: String,
     pub help: String,
+}
+
+impl Summary {
+    /// The unfinished operation of this kind, if there is one.
+    pub fn find(&self, condition: Condition) -> Option<&Remark> {
+        self.unfinished.iter().find(|remark| remark.help == condition.advice())
+    }
 }
 
 impl From<&Situation> for Summary {

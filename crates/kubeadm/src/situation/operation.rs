@@ -60,6 +60,7 @@ impl Operation {
             | Self::EtcdRejoin
             | Self::EtcdReconcile
             | Self::ClusterRestore
+            | Self::RuntimeContinue
             | Self::PatchContinue
             | Self::PatchAbort
             | Self::Unpivot
@@ -92,56 +93,59 @@ macro_rules! operations {
 }
 
 operations! {
-    //                                                   Setup  Upgr.  Rest   Migr.  Resto. Rotat. Encr.  Cl.re. Halted
-    Init                "init"                          [Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Nothing;
-    InitPhase           "init phase"                    [Go     Warn   Go     Go     Warn   Go     Go     Go     Warn  ] Nothing;
-    Join                "join"                          [Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Nothing;
-    JoinControlPlane    "join --control-plane"          [Go     Go     Go     Go     Go     Refuse Go     Go     Refuse] Exempt("its new member has no vote yet");
-    Upgrade             "upgrade"                       [Warn   Go     Go     Refuse Refuse Go     Refuse Go     Refuse] Planned;
-    UpgradeSettle       "upgrade settle"                [Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Exempt("a rollback repairs this node");
-    UpgradeRehearse     "upgrade rehearse"              [Go     Refuse Go     Refuse Refuse Go     Go     Go     Refuse] Nothing;
-    Undo                "undo"                          [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Exempt("a rollback repairs this node");
-    Reset               "reset"                         [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Exempt("its member leaves etcd first, if the others keep their quorum");
-    BundleLoad          "bundle load"                   [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    CertsRenew          "certs renew"                   [Warn   Warn   Go     Go     Go     Go     Go     Go     Warn  ] Planned;
-    CertsRenewDue       "certs renew due"               [Warn   Warn   Go     Go     Go     Go     Go     Go     Warn  ] Planned;
-    CertsImport         "certs import"                  [Go     Warn   Go     Go     Go     Go     Go     Go     Warn  ] Planned;
-    CertsRequests       "certs generate-csr"            [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    KubeletServing      "certs kubelet-serving"         [Warn   Refuse Warn   Refuse Refuse Go     Go     Go     Refuse] Nothing;
-    RotationStart       "certs rotate-ca start"         [Refuse Refuse Refuse Refuse Refuse Go     Refuse Warn   Refuse] Planned;
-    Rotation            "certs rotate-ca"               [Refuse Refuse Warn   Warn   Go     Go     Go     Go     Refuse] Planned;
-    EncryptionChange    "encryption"                    [Warn   Refuse Warn   Refuse Refuse Refuse Go     Go     Refuse] Planned;
-    EncryptionContinue  "encryption continue"           [Warn   Refuse Go     Warn   Refuse Go     Go     Go     Refuse] Planned;
-    EncryptionAbort     "encryption abort"              [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    EndpointSet         "endpoint set"                  [Warn   Refuse Warn   Refuse Refuse Go     Go     Go     Refuse] Nothing;
-    EndpointForget      "endpoint forget"               [Warn   Refuse Warn   Go     Refuse Go     Go     Go     Refuse] Nothing;
-    ProxyStart          "endpoint proxy start"          [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    ProxyStop           "endpoint proxy stop"           [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    EtcdCreate          "etcd create"                   [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    EtcdUpgrade         "etcd upgrade"                  [Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Planned;
-    EtcdDefrag          "etcd defrag"                   [Go     Go     Go     Go     Go     Go     Go     Go     Warn  ] Planned;
-    EtcdSend            "etcd snapshot send"            [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    EtcdDrill           "etcd drill"                    [Go     Refuse Go     Refuse Refuse Go     Go     Go     Go    ] Nothing;
-    EtcdRestore         "etcd restore"                  [Warn   Warn   Warn   Warn   Go     Warn   Warn   Go     Go    ] Exempt("it replaces the whole etcd cluster");
-    EtcdRecover         "etcd recover"                  [Warn   Warn   Warn   Warn   Go     Go     Go     Go     Refuse] Exempt("the quorum is lost already");
-    EtcdRejoin          "etcd rejoin"                   [Warn   Warn   Warn   Warn   Go     Go     Go     Go     Go    ] Exempt("its member has no vote in the new etcd cluster");
-    EtcdReconcile       "etcd reconcile"                [Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Exempt("its API server cannot read the restored data");
-    CgroupDriver        "node cgroup-driver migrate"    [Warn   Refuse Warn   Go     Refuse Go     Go     Go     Refuse] Planned;
-    Patch               "node patch"                    [Refuse Refuse Warn   Refuse Refuse Warn   Refuse Warn   Refuse] Planned;
-    PatchContinue       "node patch --continue"         [Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Planned;
-    PatchAbort          "node patch --abort"            [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    NodePrepare         "node prepare"                  [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    NodeUnprepare       "node unprepare"                [Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    KubeletArguments    "cluster apply"                 [Go     Refuse Go     Refuse Go     Go     Go     Go     Refuse] Nothing;
-    Harden              "cluster apply (hardened)"      [Go     Refuse Go     Refuse Refuse Go     Go     Go     Refuse] Nothing;
-    ApiServerFiles      "cluster apply (files)"         [Go     Go     Go     Refuse Go     Go     Go     Go     Refuse] Nothing;
-    Registries          "cluster apply (registries)"    [Go     Go     Go     Refuse Go     Go     Go     Go     Refuse] Nothing;
-    ClusterRestore      "cluster restore"               [Warn   Warn   Warn   Warn   Go     Warn   Warn   Go     Go    ] Exempt("its member is about to leave the former etcd cluster");
-    DriftRevert         "cluster drift --revert"        [Refuse Refuse Refuse Refuse Refuse Go     Refuse Go     Refuse] Planned;
-    DoctorFix           "doctor --fix"                  [Go     Warn   Go     Go     Go     Go     Go     Go     Refuse] Planned;
-    DoctorUndo          "doctor undo"                   [Go     Warn   Go     Go     Go     Go     Go     Go     Refuse] Nothing;
-    HardWay             "hard-way worker"               [Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Exempt("its host has no control plane");
-    Pivot               "alpha selfhosting pivot"       [Warn   Refuse Warn   Refuse Refuse Refuse Refuse Warn   Refuse] Planned;
-    Unpivot             "alpha selfhosting unpivot"     [Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Exempt("it brings back a lost control plane, and leaves etcd alone");
-    SelfHostingRecover  "alpha selfhosting recover"     [Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Nothing;
+    //                                                   Setup  Upgr.  Rest   Migr.  Resto. Rotat. Encr.  Cl.re. Halted Patch  Runti.
+    Init                "init"                          [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Nothing;
+    InitPhase           "init phase"                    [Go     Warn   Go     Go     Warn   Go     Go     Go     Warn   Go     Go    ] Nothing;
+    Join                "join"                          [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Nothing;
+    JoinControlPlane    "join --control-plane"          [Go     Go     Go     Go     Go     Refuse Go     Go     Refuse Go     Go    ] Exempt("its new member has no vote yet");
+    Upgrade             "upgrade"                       [Warn   Go     Go     Refuse Refuse Go     Refuse Go     Refuse Refuse Refuse] Planned;
+    UpgradeSettle       "upgrade settle"                [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Exempt("a rollback repairs this node");
+    UpgradeRehearse     "upgrade rehearse"              [Go     Refuse Go     Refuse Refuse Go     Go     Go     Refuse Go     Refuse] Nothing;
+    Undo                "undo"                          [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Exempt("a rollback repairs this node");
+    Reset               "reset"                         [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Exempt("its member leaves etcd first, if the others keep their quorum");
+    BundleLoad          "bundle load"                   [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    CertsRenew          "certs renew"                   [Warn   Warn   Go     Go     Go     Go     Go     Go     Warn   Go     Go    ] Planned;
+    CertsRenewDue       "certs renew due"               [Warn   Warn   Go     Go     Go     Go     Go     Go     Warn   Go     Go    ] Planned;
+    CertsImport         "certs import"                  [Go     Warn   Go     Go     Go     Go     Go     Go     Warn   Go     Go    ] Planned;
+    CertsRequests       "certs generate-csr"            [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    KubeletServing      "certs kubelet-serving"         [Warn   Refuse Warn   Refuse Refuse Go     Go     Go     Refuse Go     Refuse] Nothing;
+    RotationStart       "certs rotate-ca start"         [Refuse Refuse Refuse Refuse Refuse Go     Refuse Warn   Refuse Refuse Refuse] Planned;
+    Rotation            "certs rotate-ca"               [Refuse Refuse Warn   Warn   Go     Go     Go     Go     Refuse Go     Warn  ] Planned;
+    EncryptionChange    "encryption"                    [Warn   Refuse Warn   Refuse Refuse Refuse Go     Go     Refuse Warn   Refuse] Planned;
+    EncryptionContinue  "encryption continue"           [Warn   Refuse Go     Warn   Refuse Go     Go     Go     Refuse Go     Warn  ] Planned;
+    EncryptionAbort     "encryption abort"              [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    EndpointSet         "endpoint set"                  [Warn   Refuse Warn   Refuse Refuse Go     Go     Go     Refuse Go     Refuse] Nothing;
+    EndpointForget      "endpoint forget"               [Warn   Refuse Warn   Go     Refuse Go     Go     Go     Refuse Go     Go    ] Nothing;
+    ProxyStart          "endpoint proxy start"          [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    ProxyStop           "endpoint proxy stop"           [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    EtcdCreate          "etcd create"                   [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    EtcdUpgrade         "etcd upgrade"                  [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Planned;
+    EtcdDefrag          "etcd defrag"                   [Go     Go     Go     Go     Go     Go     Go     Go     Warn   Go     Go    ] Planned;
+    EtcdSend            "etcd snapshot send"            [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    EtcdDrill           "etcd drill"                    [Go     Refuse Go     Refuse Refuse Go     Go     Go     Go     Go     Refuse] Nothing;
+    EtcdRestore         "etcd restore"                  [Warn   Warn   Warn   Warn   Go     Warn   Warn   Go     Go     Go     Warn  ] Exempt("it replaces the whole etcd cluster");
+    EtcdRecover         "etcd recover"                  [Warn   Warn   Warn   Warn   Go     Go     Go     Go     Refuse Go     Warn  ] Exempt("the quorum is lost already");
+    EtcdRejoin          "etcd rejoin"                   [Warn   Warn   Warn   Warn   Go     Go     Go     Go     Go     Go     Warn  ] Exempt("its member has no vote in the new etcd cluster");
+    EtcdReconcile       "etcd reconcile"                [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Exempt("its API server cannot read the restored data");
+    CgroupDriver        "node cgroup-driver migrate"    [Warn   Refuse Warn   Go     Refuse Go     Go     Go     Refuse Refuse Refuse] Planned;
+    RuntimeUpgrade      "node runtime upgrade"          [Refuse Refuse Warn   Refuse Refuse Go     Go     Warn   Refuse Refuse Go    ] Planned;
+    RuntimeRollback     "node runtime rollback"         [Warn   Warn   Warn   Warn   Warn   Go     Go     Warn   Refuse Warn   Go    ] Planned;
+    RuntimeContinue     "node runtime upgrade --continue" [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Planned;
+    Patch               "node patch"                    [Refuse Refuse Warn   Refuse Refuse Warn   Refuse Warn   Refuse Go     Refuse] Planned;
+    PatchContinue       "node patch --continue"         [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Planned;
+    PatchAbort          "node patch --abort"            [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    NodePrepare         "node prepare"                  [Go     Go     Go     Go     Go     Go     Go     Go     Go     Warn   Refuse] Nothing;
+    NodeUnprepare       "node unprepare"                [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Refuse] Nothing;
+    KubeletArguments    "cluster apply"                 [Go     Refuse Go     Refuse Go     Go     Go     Go     Refuse Warn   Refuse] Nothing;
+    Harden              "cluster apply (hardened)"      [Go     Refuse Go     Refuse Refuse Go     Go     Go     Refuse Warn   Refuse] Nothing;
+    ApiServerFiles      "cluster apply (files)"         [Go     Go     Go     Refuse Go     Go     Go     Go     Refuse Go     Refuse] Nothing;
+    Registries          "cluster apply (registries)"    [Go     Go     Go     Refuse Go     Go     Go     Go     Refuse Warn   Refuse] Nothing;
+    ClusterRestore      "cluster restore"               [Warn   Warn   Warn   Warn   Go     Warn   Warn   Go     Go     Go     Warn  ] Exempt("its member is about to leave the former etcd cluster");
+    DriftRevert         "cluster drift --revert"        [Refuse Refuse Refuse Refuse Refuse Go     Refuse Go     Refuse Refuse Refuse] Planned;
+    DoctorFix           "doctor --fix"                  [Go     Warn   Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Planned;
+    DoctorUndo          "doctor undo"                   [Go     Warn   Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Nothing;
+    HardWay             "hard-way worker"               [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Exempt("its host has no control plane");
+    Pivot               "alpha selfhosting pivot"       [Warn   Refuse Warn   Refuse Refuse Refuse Refuse Warn   Refuse Refuse Refuse] Planned;
+    Unpivot             "alpha selfhosting unpivot"     [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Exempt("it brings back a lost control plane, and leaves etcd alone");
+    SelfHostingRecover  "alpha selfhosting recover"     [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go    ] Nothing;
 }

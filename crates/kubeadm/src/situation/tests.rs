@@ -37,6 +37,11 @@ fn machine(condition: Condition) -> FakeHost {
         Condition::Upgrade => record(records::UPGRADE, &[BEGIN, REPLACE]),
         Condition::UpgradeRest => record(records::UPGRADE, &[BEGIN]),
         Condition::Migration => record(records::CGROUP_DRIVER, &[BEGIN]),
+        Condition::Runtime => record(records::RUNTIME, &[BEGIN]),
+        Condition::Patch => {
+            let note = String::from_utf8(crate::testbed::stored("patch/patch.json")).unwrap();
+            (format!("/var/lib/kubewright/{}", names::PATCH), note)
+        }
         Condition::Restore => record(records::RESTORE, &[BEGIN]),
         Condition::Rotation => cluster(cluster::artifacts::ca_rotation::OBJECT_NAME),
         Condition::Encryption => cluster(ENCRYPTION_PLAN),
@@ -102,6 +107,8 @@ fn no_refusal_is_a_dead_end() {
         Condition::Encryption => Operation::EncryptionAbort,
         Condition::ClusterRestore => Operation::ClusterRestore,
         Condition::Halted => Operation::EtcdRejoin,
+        Condition::Patch => Operation::PatchAbort,
+        Condition::Runtime => Operation::RuntimeContinue,
     };
     for set in 1..1 << Condition::ALL.len() {
         let all: Vec<_> = Condition::ALL.into_iter().filter(|it| set >> *it as usize & 1 == 1).collect();
@@ -140,6 +147,8 @@ fn render() -> String {
         "encryption",
         "`cluster restore`",
         "halted member",
+        "patch",
+        "containerd",
     ];
     let line = |cells: &[&str]| format!("| {} |\n", cells.join(" | "));
     let head = |title: &str, cells: &[&str]| {

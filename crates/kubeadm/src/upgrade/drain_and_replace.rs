@@ -2,6 +2,7 @@
 //!
 //! With kubeadm, administrators do this by hand: see "Upgrading Linux nodes" in the Kubernetes documentation.
 
+mod packages;
 mod windows;
 
 use std::path::PathBuf;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bundle::ROOT;
+use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::static_pod::Component;
 use cri::{Limits, Runtime};
@@ -56,6 +58,15 @@ pub struct Care {
     pub drain: Option<(Losses, Duration)>,
     /// The bundle with the binaries and images of the new version, and its expected digest.
     pub bundle: Option<(PathBuf, Pin)>,
+    /// Upgrade the node's Kubernetes packages.
+    pub packages: bool,
+}
+
+/// Where the binaries of the new version come from.
+pub(super) enum Programs<'a> {
+    Bundle(&'a Arc<Package>),
+    /// The node's package manager installs this version.
+    Packages(KubernetesVersion),
 }
 
 impl Care {
@@ -86,6 +97,8 @@ impl Care {
 /// The planned steps for [`Care`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct Around {
+    /// The download of packages, which comes before all changes.
+    pub download: Option<Step<Change>>,
     /// The drain, which runs before the kubelet is changed.
     pub drain: Option<Step<Change>>,
     /// The steps at the end of the upgrade.
@@ -96,30 +109,44 @@ pub(super) struct Around {
 /// `resumed` is the record of the interrupted run that this one continues.
 pub(super) async fn plan(
     context: Context<'_>,
-    care: &Care,
-    package: Option<&Arc<Package>>,
+    drain: Option<(Losses, Duration)>,
+    source: Option<Programs<'_>>,
     limit: Duration,
     pods: Option<StaticPodHost>,
     resumed: Option<&Fold>,
 ) -> Result<Around, UpgradeError> {
     let step = |name: &str, changes| Step { id: format!("{PHASE}/{name}"), phase: PHASE, changes };
     let node = this_node::name(context).await;
-    let drain = care.drain.map(|(losses, limit)| {
+    let drain = drain.map(|(losses, limit)| {
         let drain = Drain { node: node.clone(), reason: Some("upgrade"), losses, limit };
         step("drain", vec![Change::Node(NodeChange::Drain(drain))])
     });
-    let programs = match (package, context.host.windows()) {
-        (Some(package), Some(system)) => windows::programs(context.host, system, package, limit)?,
-        (Some(package), None) => programs(context, package, limit).await?,
-        (None, _) => Vec::new(),
+    let upgrade = match &source {
+        Some(Programs::Packages(version)) => packages::upgrade(context.host, version, resumed)?,
+        _ => None,
+    };
+    let programs = match (&source, context.host.windows()) {
+        (Some(Programs::Bundle(package)), Some(system)) => {
+            windows::programs(context.host, system, package, limit)?
+        }
+        (Some(Programs::Bundle(package)), None) => programs(context, package, limit).await?,
+        _ if upgrade.is_some() => {
+            let stop = Change::Kubelet(KubeletChange::Service(ServiceAction::Stop));
+            [stop].into_iter().chain(start_kubelet(KubeletSettings::observe(context.host), limit)).collect()
+        }
+        _ => Vec::new(),
     };
     let is_replaced = !programs.is_empty();
     let mut after = Vec::new();
     if is_replaced {
         after.push(Step { id: STANDSTILL.into(), phase: PHASE, changes: programs });
     }
-    let changes_release = || {
-        package.is_some_and(|package| !kubelet_version(context.host).is_some_and(|it| package.is_for(&it)))
+    let changes_release = || match (&source, kubelet_version(context.host)) {
+        (Some(Programs::Bundle(package)), Some(present)) => !package.is_for(&present),
+        (Some(Programs::Packages(version)), Some(present)) => {
+            present.minor != version.minor || packages::runs_replaced_kubelet(context.host)
+        }
+        (source, _) => source.is_some(),
     };
     if let Some(pods) =
         pods.filter(|_| (is_replaced && changes_release()) || resumed.is_some_and(owes_hand_over))
@@ -138,19 +165,28 @@ pub(super) async fn plan(
             [ComponentChange::HandOver(pods), ComponentChange::EndDisruption].map(Change::Component).into();
         after.push(Step { id: HAND_OVER.into(), phase: PHASE, changes });
     }
+    // The package manager may wait for its lock longer than a turn lasts, and the running kubelet stays as it is meanwhile.
+    let install =
+        upgrade.clone().map(|it| step("packages", vec![Change::Host(HostChange::InstallPackages(it))]));
+    after.splice(..0, install);
+    let download = upgrade.map(|it| Step {
+        id: "preflight/packages".into(),
+        phase: "preflight",
+        changes: vec![Change::Host(HostChange::DownloadPackages(it))],
+    });
     if is_replaced || drain.is_some() {
         after.push(step("ready", vec![Change::Node(NodeChange::Ready { node: node.clone(), limit })]));
     }
     if drain.is_some() {
         after.push(step("open", vec![Change::Node(NodeChange::Reopen { node })]));
     }
-    Ok(Around { drain, after })
+    Ok(Around { download, drain, after })
 }
 
 /// Whether an interrupted run has replaced the kubelet, but has not seen the control plane return. The release of the old kubelet
 /// is unknown by then.
 fn owes_hand_over(run: &Fold) -> bool {
-    let is_kubelet = |entry: &str| entry.starts_with(ROOT) && entry.ends_with("/bin/kubelet");
+    let is_kubelet = |entry: &str| entry.ends_with("/bin/kubelet");
     run.touched.iter().any(|touch| is_kubelet(&touch.target))
         && !run.done.iter().any(|step| step == HAND_OVER)
 }
@@ -180,8 +216,14 @@ async fn programs(
     let takes_images = runtime.filter(|runtime| runtime.takes_archives(host));
     let with_images = takes_images.map(|runtime| Arc::new(Package::clone(package).with_runtime(runtime)));
     // A container runtime that was not installed from a bundle is left to the administrator to upgrade.
-    let brings_runtime = is_containerd && package.has_installed_runtime(host);
-    name_what_stays(context, package, brings_runtime)?;
+    let is_of_bundle = is_containerd && package.has_installed_runtime(host);
+    name_what_stays(context, package, is_of_bundle)?;
+    let obstacle = if is_of_bundle { package.obstacle_to_runtime(host)? } else { None };
+    if let Some(obstacle) = &obstacle {
+        context.say(format!("The container runtime stays, because the bundle's {obstacle}."));
+    }
+    let brings_runtime = is_of_bundle && obstacle.is_none();
+    let mut replaced_files = Vec::new();
     // A runtime that cannot import archives pulls its images instead.
     if let Some(package) = with_images {
         changes = imports(context, &package, &settings.cri_socket(host)).await;
@@ -202,6 +244,7 @@ async fn programs(
             continue;
         }
         restarts_runtime |= is_of_runtime;
+        replaced_files.extend(package.place(entry));
         changes.push(Change::Host(HostChange::Bundled(Bundled {
             package: package.clone(),
             entry: entry.clone(),
@@ -212,6 +255,7 @@ async fn programs(
     }
     let place = changes.iter().position(|change| !change.is_image()).unwrap_or_default();
     changes.insert(place, Change::Kubelet(KubeletChange::Service(ServiceAction::Stop)));
+    changes.splice(place..place, packages::diversions(context, replaced_files)?);
     if restarts_runtime {
         let cri_socket = settings.runtime.clone().unwrap_or_else(|| cri::endpoint::CONTAINERD.to_owned());
         let runtime = Runtime::connect(&cri_socket, Limits::default()).await?;
@@ -219,13 +263,14 @@ async fn programs(
         let restart = RestartRuntime { runtime: &CONTAINERD, cri_socket, driver, limit };
         changes.push(Change::Node(NodeChange::RestartRuntime(restart)));
     }
-    changes.push(Change::Kubelet(KubeletChange::Service(ServiceAction::Start)));
-    changes.push(Change::Kubelet(KubeletChange::Healthy {
-        address: settings.health_address,
-        port: settings.health_port,
-        limit,
-    }));
+    changes.extend(start_kubelet(settings, limit));
     Ok(changes)
+}
+
+fn start_kubelet(settings: KubeletSettings, limit: Duration) -> [Change; 2] {
+    let healthy =
+        KubeletChange::Healthy { address: settings.health_address, port: settings.health_port, limit };
+    [KubeletChange::Service(ServiceAction::Start), healthy].map(Change::Kubelet)
 }
 
 /// The imports of the images that the container runtime lacks.
@@ -263,8 +308,9 @@ fn name_what_stays(context: Context<'_>, package: &Package, brings_runtime: bool
             unit.display()
         )),
         None if brings_runtime => {}
-        None => context
-            .say("The container runtime is not from a bundle, and stays. Upgrade it as it was installed."),
+        None => context.say(
+            "The container runtime is not from a bundle, and stays. To upgrade containerd: kubewright node runtime upgrade",
+        ),
     }
     Ok(())
 }
@@ -287,12 +333,13 @@ mod tests {
         let mut machine = FakeHost::ready();
         machine.file("/node.bundle", bytes).file("/usr/bin/kubelet", installed);
         machine.says("KubeletVersion", output(true, &format!("Kubernetes {installed}")));
-        let care = Care { drain: None, bundle: Some(("/node.bundle".into(), Pin::Unpinned)) };
+        let care =
+            Care { drain: None, bundle: Some(("/node.bundle".into(), Pin::Unpinned)), packages: false };
         let testbed = Testbed::new(machine);
         let (around, _) = testbed.run(async |context| {
             let (package, limit) = (care.open(context, "v1.37.1").unwrap(), Duration::from_secs(1));
             let pods = has_control_plane.then(|| StaticPodHost::observe(context.host, limit));
-            plan(context, &care, package.as_ref(), limit, pods, resumed).await.unwrap()
+            plan(context, None, package.as_ref().map(Programs::Bundle), limit, pods, resumed).await.unwrap()
         });
         around.after.iter().map(|step| step.id.replace("kubelet-config/", "")).collect()
     }

@@ -11,6 +11,7 @@ use thiserror::Error;
 
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::error::ChangeError;
+use crate::actions::packages::error::PackageError;
 use crate::config::load::LoadError;
 use crate::config::selection::UnknownPhase;
 use crate::config::stored_config::StoredError;
@@ -143,6 +144,9 @@ pub enum UpgradeError {
     /// A bundle cannot be used.
     #[error(transparent)]
     Bundle(#[from] PrepareError),
+    /// The Kubernetes packages cannot be upgraded.
+    #[error(transparent)]
+    Packages(#[from] PackageError),
     /// A call to the container runtime failed.
     #[error("the container runtime does not respond")]
     Runtime(#[from] cri::Error),
@@ -192,6 +196,7 @@ impl Explain for UpgradeError {
             Self::Host(e) => e,
             Self::SelfHosted(e) => e,
             Self::Bundle(e) => e,
+            Self::Packages(e) => e,
             Self::Change { source, .. } => source,
             _ => return None,
         })
@@ -225,6 +230,7 @@ impl Explain for UpgradeError {
             | Self::Host(_)
             | Self::SelfHosted(_)
             | Self::Bundle(_)
+            | Self::Packages(_)
             | Self::Change { .. } => self.inner_code(),
         }
     }

@@ -8,6 +8,7 @@ mod checks;
 mod cluster_config;
 mod corefile;
 mod diff;
+mod download;
 mod drain_and_replace;
 
 mod error;
@@ -36,6 +37,7 @@ mod windows_proxy;
 pub use crate::context::event::upgrade::Scope;
 pub use crate::control_plane::edits::Edits;
 pub use diff::{DiffRequest, ManifestDiff, diff};
+pub use download::download;
 pub use drain_and_replace::Care;
 pub use error::{ClusterError, UpgradeError};
 pub use gates::etcd::check_etcd_versions;

@@ -136,7 +136,7 @@ pub(super) async fn former(
 }
 
 /// Sets the target version in the configuration, and returns a context that acts as the kubeadm release of that version.
-async fn aim_at<'a>(
+pub(super) async fn aim_at<'a>(
     context: Context<'a>,
     version: &str,
     config: &mut InitConfiguration,

@@ -6,7 +6,7 @@ use cluster::artifacts::kubelet::TaintedBy;
 use cluster::artifacts::patches::Patches;
 use host::Diagnostic;
 
-use super::drain_and_replace;
+use super::drain_and_replace::{self, Programs};
 
 use super::error::UpgradeError;
 use super::interrupted::{self, BACKUPS, CERTIFICATES, VERSION, WORDS};
@@ -116,9 +116,13 @@ impl<'a> Upgrade<'a> {
         let has_control_plane = this_node::has_control_plane(context.host);
         let pods = has_control_plane.then(|| static_pod_host(config, settings));
         let resumed = goes_on.then_some(&run.earlier);
+        let programs = match (&self.package, request.care.packages) {
+            (Some(package), _) => Some(Programs::Bundle(package)),
+            (None, true) => Some(Programs::Packages(config.cluster.kubernetes_version.parse()?)),
+            (None, false) => None,
+        };
         let around =
-            drain_and_replace::plan(context, &request.care, self.package.as_ref(), limit, pods, resumed)
-                .await?;
+            drain_and_replace::plan(context, request.care.drain, programs, limit, pods, resumed).await?;
         let inputs = |control_plane| Inputs {
             scope: request.scope,
             called_as,

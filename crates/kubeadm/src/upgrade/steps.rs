@@ -103,7 +103,8 @@ pub(super) fn plan(inputs: &Inputs<'_>) -> Plan<Change> {
         None => (skipped(), inputs.worker()),
     };
     let is_selected = |step: &Step<Change>| inputs.selection.includes(step.phase);
-    let mut steps: Vec<_> = before.into_iter().filter(is_selected).collect();
+    let mut steps = Vec::from_iter(inputs.around.download.clone());
+    steps.extend(before.into_iter().filter(is_selected));
     // Drain only after the control plane is upgraded, so that a rollback leaves the node's Pods untouched.
     steps.extend(inputs.around.drain.clone());
     steps.extend(kubelet_and_rest.into_iter().filter(is_selected));

@@ -225,6 +225,8 @@ pub enum Node {
     Patch,
     Prepare,
     Remove,
+    RuntimeRollback,
+    RuntimeUpgrade,
     Unprepare,
 }
 
@@ -260,6 +262,7 @@ pub enum Upgrade {
     Apply,
     Continue,
     Diff,
+    Download,
     Node,
     Plan,
     Rehearse,

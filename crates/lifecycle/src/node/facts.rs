@@ -16,7 +16,7 @@ use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::certificates::rotation::cluster_pins;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::manifest::certificates_dir;
-use kubeadm::observed::this_node;
+use kubeadm::observed::{packages, this_node};
 use kubeadm::plan::{Record, RunState};
 use kubeadm::preflight::listener;
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use super::drift::is_unsettled;
 pub use super::prepare::facts::INTERFACE;
 use super::prepare::{facts, sign_of_use};
+use super::runtime_upgrade;
 use crate::endpoint::{proxy, reaches};
 use crate::etcd::restore_notes::RestoreNotes;
 
@@ -69,6 +70,12 @@ pub struct HostFacts {
     pub kubelet: Option<String>,
     /// A container runtime listens.
     pub has_runtime: bool,
+    /// The version of the containerd that serves the kubelet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub containerd: Option<String>,
+    /// The kubelet comes from a package.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_packages: bool,
     /// The machine is not a kubeadm node but runs a kubelet or etcd, so it belongs to a cluster set up by another tool.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub serves_others: bool,
@@ -143,6 +150,9 @@ impl HostFacts {
             api_server: manifest.as_ref().and_then(|it| Some(it.image()?.rsplit_once(':')?.1.to_owned())),
             kubelet,
             has_runtime: !cri::endpoint::listening(host).is_empty(),
+            containerd: runtime_upgrade::installed_version(host).map(|version| version.to_string()),
+            // If that is unknown, no bundle may replace the files. The download of the packages then reports the cause.
+            has_packages: !matches!(packages::kubelet_manager(host), Ok(None)),
             serves_others: !is_node && serves_others(host),
             is_unsettled: is_unsettled(context),
             renews_certificates: renews_certificates(host),

@@ -12,12 +12,13 @@ mod known;
 pub mod labels_and_taints;
 pub mod lost;
 pub mod own_settings;
-mod packages;
 pub mod patch;
 pub mod prepare;
 pub mod reach;
 mod remove;
+pub mod runtime_upgrade;
 pub mod shared_settings;
+mod standstill;
 
 pub use cgroup_driver::{MigrateRequest, Migration, migrate_cgroup_driver};
 pub use error::NodeError;

@@ -56,7 +56,7 @@ pub async fn observe(context: Context<'_>, limit: Duration) -> History {
 }
 
 /// The patch that this node remembers.
-pub fn patch(context: Context<'_>) -> Option<RecordedRun> {
+fn patch(context: Context<'_>) -> Option<RecordedRun> {
     let note = Note::load(context)?;
     let ending = match note.stage {
         Stage::Done { .. } => RunEnding::Done,

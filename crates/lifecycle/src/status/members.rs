@@ -7,6 +7,7 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use cluster::ports::KUBELET_PORT;
 use jiff::Timestamp;
+use kubeadm::actions::node::drain::closed_for;
 use kubeadm::network::Kubelet;
 use kubeadm::observed::node_object::{
     condition, internal_addresses, is_control_plane, is_of_control_plane, is_windows,
@@ -37,6 +38,8 @@ pub struct Node {
     /// `containerd://2.4.2`
     pub runtime: String,
     pub is_cordoned: bool,
+    /// A command of Kubewright has cordoned the node, and has not uncordoned it yet.
+    pub is_in_maintenance: bool,
     /// The messages of the pressure conditions that are true.
     pub pressures: Vec<&'static str>,
     pub zone: Option<String>,
@@ -100,6 +103,7 @@ impl From<&Value> for Node {
             version: text(&info["kubeletVersion"]),
             runtime: text(&info["containerRuntimeVersion"]),
             is_cordoned: object["spec"]["unschedulable"] == true,
+            is_in_maintenance: closed_for(object).is_some(),
             pressures: PRESSURES.iter().filter(is_short).map(|(_, sentence)| *sentence).collect(),
             zone: object["metadata"]["labels"][ZONE].as_str().map(str::to_owned),
             addresses: internal_addresses(object),

@@ -141,7 +141,7 @@ impl Explain for PrepareError {
                 "no bundle was created; run the same command again, and if the file changes again, check who writes there, and the disk".into()
             }
             Self::Bundle { .. } | Self::NoBundle { .. } => {
-                "nothing was changed; create one: kubewright bundle create".into()
+                "nothing was changed; create one: kubewright bundle create. If no bundle is named, the programs are downloaded".into()
             }
             Self::OtherBundle { .. } => "nothing was changed; use the right bundle, or correct --digest".into(),
             Self::Architecture { .. } => "nothing was changed; create a bundle on a machine with the same architecture".into(),
@@ -179,7 +179,7 @@ impl Explain for PrepareError {
             }
             Self::StillNode { .. } => "remove it from its cluster first: kubewright reset".into(),
             Self::InUse { .. } => {
-                "nothing was changed; to upgrade the node: kubewright upgrade node --drain --bundle FILE".into()
+                "nothing was changed; to upgrade the node: kubewright upgrade node --drain --bundle FILE. For containerd alone: kubewright node runtime upgrade".into()
             }
             Self::RuntimeConfig { reason: Unfit::Registries(_), .. } => {
                 "nothing was changed; move this to the file for --registries, and run the command again".into()

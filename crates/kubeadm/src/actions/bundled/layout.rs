@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use host::commands::DEFAULT_SEARCH_PATH;
 use host::{HostError, Observe};
+use upstream::node_files;
 
 use crate::observed::distribution::{Distribution, Family};
 use crate::observed::kubelet_service::KubeletService;
@@ -23,11 +24,14 @@ const KUBELET_UNIT: &str = "/etc/systemd/system/kubelet.service";
 const ARGUMENTS: [&str; 2] = ["etc/default/kubelet", "etc/sysconfig/kubelet"];
 
 /// Every unit that a release has put into bundles. Only these texts are replaced on a node.
-const RELEASED_UNITS: [&str; 3] = [
+const RELEASED_UNITS: [&str; 4] = [
     include_str!("released/10-kubeadm.conf"),
-    include_str!("released/containerd.service"),
+    UNPROTECTED_RUNTIME_UNIT,
     include_str!("released/kubelet.service"),
+    node_files::CONTAINERD_UNIT,
 ];
+/// containerd's unit up to Kubewright 0.3.0. It sets neither an OOM score nor a limit of open files.
+const UNPROTECTED_RUNTIME_UNIT: &str = include_str!("released/containerd.service");
 
 /// A kubelet that is started by a unit of another installer. Of a bundle's files, its node takes only the kubelet and kubectl.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,6 +95,11 @@ impl Layout {
                 .iter()
                 .all(|it| found != it.as_bytes() && found != self.adapt(inner, it).as_bytes())
         })
+    }
+
+    /// Whether this is the unit that Kubewright 0.3.0 has written for containerd.
+    pub fn is_unprotected_runtime_unit(&self, text: &[u8]) -> bool {
+        text == self.adapt("containerd.service", UNPROTECTED_RUNTIME_UNIT).as_bytes()
     }
 
     /// Returns the destination of a bundle file, or `None` if this machine has no place for it and does not need it.
@@ -171,7 +180,7 @@ impl Layout {
 }
 
 /// The setting with which the runtime finds programs in their own directory. Every release has written it into such units.
-fn search_path(directory: &Path) -> String {
+pub fn search_path(directory: &Path) -> String {
     format!("Environment=PATH={}:{DEFAULT_SEARCH_PATH}", directory.display())
 }
 
@@ -256,11 +265,7 @@ mod tests {
 
     #[test]
     fn todays_units_are_known_until_somebody_edits_them() {
-        let todays = [
-            include_str!("../../../../dev/src/components/node_layer/10-kubeadm.conf"),
-            include_str!("../../../../dev/src/components/node_layer/containerd.service"),
-            include_str!("../../../../dev/src/components/node_layer/kubelet.service"),
-        ];
+        let todays = [node_files::KUBELET_DROP_IN, node_files::CONTAINERD_UNIT, node_files::KUBELET_UNIT];
         let is_kept = |text: &str| {
             Layout::default().is_unit_of_others(
                 FakeHost::ready().file("/usr/lib/systemd/system/a", text),

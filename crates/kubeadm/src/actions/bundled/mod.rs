@@ -16,6 +16,7 @@ use cri::Runtime;
 use host::action::Action;
 use host::files::FileSpec;
 use host::{Host, HostError, Observe};
+use upstream::containerd::UpgradeObstacle;
 
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::Layout;
@@ -23,6 +24,7 @@ use crate::actions::host::replacement::in_place_of;
 use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::context::event::node::NodeNotice;
 use crate::context::event::{Notice, Warning, WarningPrefix};
+use crate::observed::containerd;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::situation::{Operation, Permit};
 use crate::{Context, Event};
@@ -106,6 +108,22 @@ pub fn read(
     if wanted.is(&content) { Ok(content) } else { Err(damaged()) }
 }
 
+/// Reads the program with this name from a bundle; `None` if it has none.
+pub fn read_program(
+    host: &dyn Observe,
+    path: &Path,
+    verified: &Verified,
+    name: &str,
+) -> Result<Option<Vec<u8>>, PrepareError> {
+    let end = format!("bin/{name}");
+    let entry = verified
+        .manifest
+        .files
+        .iter()
+        .find(|entry| entry.path.starts_with(ROOT) && entry.path.ends_with(&end));
+    entry.map(|entry| read(host, path, verified, entry)).transpose()
+}
+
 /// A bundle that is intact, matches its pin, and fits this machine and its cluster.
 #[derive(Clone, Debug)]
 pub struct Package {
@@ -156,7 +174,10 @@ impl Package {
             architecture,
             digest: digest.clone(),
         };
-        context.tell(Notice::from(notice).into());
+        // A bundle with only the container runtime has no Kubernetes version to report.
+        if !manifest.kubernetes_version.is_empty() {
+            context.tell(Notice::from(notice).into());
+        }
         if *pin == Pin::Unpinned {
             let advice = "No digest was given, so this bundle is accepted as it is. To accept only this bundle \
                           in future: --digest";
@@ -212,6 +233,20 @@ impl Package {
     /// Whether the host's containerd came from a bundle.
     pub fn has_installed_runtime(&self, host: &dyn Observe) -> bool {
         self.layout.has_runtime_of(host, &self.verified.manifest.files)
+    }
+
+    /// Why the bundle's containerd must not replace the host's: it is older, or has known vulnerabilities.
+    pub fn obstacle_to_runtime(&self, host: &dyn Observe) -> Result<Option<String>, PrepareError> {
+        let Some((_, installed)) = containerd::installed(host) else { return Ok(None) };
+        let offered = self.read_program(host, containerd::NAME)?.and_then(|it| containerd::version_in(&it));
+        let obstacle = offered.and_then(|offered| Some((installed.obstacle_to(offered)?, offered)));
+        let binding = obstacle.filter(|(obstacle, _)| *obstacle != UpgradeObstacle::TooFar);
+        Ok(binding.map(|(obstacle, offered)| obstacle.sentence(installed, offered)))
+    }
+
+    /// Reads the program with this name; `None` if the bundle has none.
+    pub fn read_program(&self, host: &dyn Observe, name: &str) -> Result<Option<Vec<u8>>, PrepareError> {
+        read_program(host, &self.path, &self.verified, name)
     }
 
     fn changes(&self, entry: &Entry) -> bool {

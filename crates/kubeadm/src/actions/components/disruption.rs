@@ -13,6 +13,7 @@ use crate::actions::etcd::leadership;
 use crate::actions::etcd::member_host::EtcdMemberHost;
 use crate::actions::etcd::turn::{Purpose, Turn};
 use crate::context::event::Notice;
+use crate::observed::etcd::status::survey;
 use crate::observed::etcd::{access, events, members};
 use crate::observed::{control_plane_nodes, this_node};
 use crate::situation::{Permit, Stops, administrator, responding_server};
@@ -60,6 +61,31 @@ impl Outage {
     /// The components that stop.
     pub(super) fn components(&self) -> &[Component] {
         &self.components
+    }
+
+    /// What the cluster loses while this node is down, although all other nodes work; `None` if it loses nothing.
+    pub async fn effect_on_cluster(context: Context<'_>) -> Option<String> {
+        let host = context.host;
+        if !this_node::has_control_plane(host) {
+            return None;
+        }
+        let effect = async {
+            if EtcdMemberHost::observe(host).ok()?.is_none() {
+                let servers = control_plane_nodes::list(&responding_server(host).await?).await.ok()?.len();
+                return Some((servers < 2).then(|| "it has the only API server".to_owned()));
+            }
+            Some(match survey(&access::connect(context).await.ok()?).await.ok()?.voters() {
+                ..2 => Some("it has the only etcd member".to_owned()),
+                2 => Some("etcd has two members, and needs both".to_owned()),
+                _ => None,
+            })
+        };
+        match effect.await {
+            Some(reason) => {
+                reason.map(|reason| format!("the cluster stops while this node is down, because {reason}"))
+            }
+            None => Some("it is not known whether the cluster works while this node is down".into()),
+        }
     }
 
     /// Fails if etcd would lose its quorum, or the API server could not start again. Call it before the first change.

@@ -14,10 +14,15 @@ use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::bundled::{Bundled, doing};
 use crate::actions::certificates::pki_files;
 use crate::actions::error::ChangeError;
+use crate::actions::packages::{PackageUpgrade, diversion};
 use crate::actions::unit::timer::Timer;
 use crate::context::event::Notice;
 use crate::context::event::node::NodeNotice;
+use crate::observed::packages::KUBELET_PROGRAM;
 use crate::plan::{Survey, Touch};
+
+/// The verb in the record for installing packages.
+pub(crate) const INSTALL: &str = "install";
 
 /// A change of the host itself.
 #[derive(Clone, Debug)]
@@ -36,6 +41,12 @@ pub enum HostChange {
     CopyFile { from: PathBuf, to: PathBuf },
     /// Installs a file from a bundle, or imports its images into the container runtime.
     Bundled(Bundled),
+    /// Downloads the Kubernetes packages of another version.
+    DownloadPackages(PackageUpgrade),
+    /// Installs the Kubernetes packages of another version.
+    InstallPackages(PackageUpgrade),
+    /// Tells dpkg that a file of a package is about to be replaced by a bundle's.
+    Divert { path: PathBuf },
     /// Removes a file.
     RemoveFile { path: PathBuf },
     /// Adds the users that control-plane components run as.
@@ -64,6 +75,8 @@ impl HostChange {
             Self::EtcdUser(wanted) => etcd_user::perform(host, wanted),
             Self::Timer(timer) => Ok(timer.install(host)?),
             Self::Bundled(bundled) => Ok(bundled.perform(host)?),
+            // Only a run makes these, because they report what they wait for.
+            Self::DownloadPackages(_) | Self::InstallPackages(_) | Self::Divert { .. } => Ok(()),
         }
     }
 }
@@ -76,6 +89,9 @@ impl Act for HostChange {
             Self::File(file) => Touch::new("write", path(&file.path)),
             Self::CopyFile { to, .. } => Touch::new("write", path(to)),
             Self::Bundled(bundled) => Touch::new("write", &bundled.entry.path),
+            Self::DownloadPackages(_) => return None,
+            Self::InstallPackages(_) => Touch::new(INSTALL, KUBELET_PROGRAM),
+            Self::Divert { path: file } => Touch::new("divert", path(file)),
             Self::Rewrite { path, .. } => Touch::new("write", *path),
             Self::RemoveFile { path: file } => Touch::new("remove", path(file)),
             Self::SystemUsers(_) => Touch::new("add-users", "/etc/passwd"),
@@ -100,6 +116,13 @@ impl Act for HostChange {
     async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
             Self::Bundled(bundled) => run.would(format!("Would install {}", bundled.entry.path)),
+            Self::DownloadPackages(packages) => {
+                run.would(format!("Would download the packages of v{}", packages.version()))
+            }
+            Self::InstallPackages(packages) => {
+                run.would(format!("Would install and hold the packages of v{}", packages.version()))
+            }
+            Self::Divert { path } => run.would(format!("Would divert the package's {}", path.display())),
             Self::EtcdUser(_) => run.would("Would run etcd as a dedicated user"),
             Self::Timer(timer) => run.would(format!("Would enable and start {}.timer", timer.name)),
             Self::Directory { .. }
@@ -117,6 +140,9 @@ impl Act for HostChange {
         let context = run.progress.context;
         match self {
             Self::Bundled(bundled) => context.tell(doing(&format!("install {}", bundled.entry.path))),
+            Self::DownloadPackages(packages) => return Ok(packages.download(context)?),
+            Self::InstallPackages(packages) => return Ok(packages.install(context)?),
+            Self::Divert { path } => return Ok(diversion::add(context, path)?),
             Self::Rewrite { path, .. } => context.tell(Notice::from(NodeNotice::Writing(path)).into()),
             _ => {}
         }

@@ -5,13 +5,18 @@
 pub mod effect;
 pub mod files;
 mod registries;
+pub mod succession;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cluster::artifacts::layout::CNI_PLUGINS_DIR;
 use cri::CgroupDriver;
+use host::Observe;
+use host::service::Query;
 use toml_edit::{DocumentMut, Item, Table, TableLike, value};
 
+use crate::observed::containerd::NAME;
+use crate::observed::service::Service;
 pub use registries::{
     are_several as has_several_registry_directories, directory as registries_directory,
     tells as tells_of_registries,
@@ -184,6 +189,15 @@ pub fn with_driver(config: &str, driver: CgroupDriver) -> Result<String, Unfit> 
         }
     }
     Ok(document.to_string())
+}
+
+/// The directory in which the containerd of this host keeps images and containers; `None` if it does not say.
+pub fn data_directory(host: &dyn Observe) -> Option<PathBuf> {
+    let service = Service::observe(host, NAME)?;
+    let config = service.flag(&["--config", "-c"]).map(Path::new);
+    let answer = host.query(Query::ContainerdSettings { program: service.program(NAME)?, config }).ok()?;
+    let settings = parse(&answer.stdout).ok()?;
+    service.flag(&["--root"]).or(settings.get("root")?.as_str()).map(Into::into)
 }
 
 pub(super) fn parse(config: &str) -> Result<DocumentMut, Unfit> {

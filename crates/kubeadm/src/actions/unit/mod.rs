@@ -4,6 +4,7 @@ mod passed_on;
 mod program;
 mod proof;
 mod renew;
+mod resuming;
 pub mod timer;
 mod variables;
 
@@ -17,6 +18,7 @@ pub use passed_on::passed_on;
 pub(crate) use program::forget as forget_program;
 pub use program::{SHARED_DIRECTORY, exposed, install as install_program};
 pub use renew::renew;
+pub use resuming::ResumingService;
 pub(crate) use variables::Variables;
 
 /// The directory for units that do not come from a package.

@@ -78,7 +78,7 @@ impl EtcdService {
         let program = self.service.program("etcd")?;
         // A script of this name might start a member, whatever its arguments are.
         host.read_part(program, 0, 2).ok().filter(|begin| begin != b"#!")?;
-        let answer = host.query(Query::EtcdVersion(program)).ok()?.stdout;
+        let answer = host.query(Query::ProgramVersion(program)).ok()?.stdout;
         answer.lines().find_map(|line| line.strip_prefix("etcd Version: ")).map(str::to_owned)
     }
 

@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::shared::{EVENT_OUTPUT, PATCHES, PRINT, YES};
+use super::shared::{DOWNLOADS, EVENT_OUTPUT, PATCHES, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 use crate::cli::task::{Cluster, Etcd, Task, Upgrade};
@@ -146,6 +146,7 @@ pub const CLUSTER_RESTORE: Command = Command::run(
             Flag::switch("abort", "Give up an interrupted restore that has replaced no data yet, and start the halted members again."),
             YES,
         ],
+        DOWNLOADS,
         EVENT_OUTPUT,
     ],
 )

@@ -5,7 +5,7 @@ use cluster::api::schema::GoDuration;
 use super::OURS;
 use super::backup::{CLUSTER_RESTORE, CLUSTER_ROTATE_KEY, TAKE_OVER};
 use super::rotate_ca::CLUSTER_ROTATE_CA;
-use super::shared::{EVENT_OUTPUT, PRINT, YES};
+use super::shared::{DOWNLOADS, EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 use crate::cli::task::{Cluster, Task};
@@ -85,7 +85,7 @@ const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan file", "S
   {program} cluster apply cluster.yaml --plan plan.json"#,
     );
 
-const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply file", "Create or change the cluster, so that it matches the file", &[&[YES, AGREED, TAKE_OVER], BATCHES, EVENT_OUTPUT])
+const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply file", "Create or change the cluster, so that it matches the file", &[&[YES, AGREED, TAKE_OVER], BATCHES, DOWNLOADS, EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Shows what is to be done, asks, and does it: control-plane nodes one after the other, workers at once. Only differences from the
@@ -228,6 +228,7 @@ const UP: Command = Command::run(
         ],
         MACHINES,
         BATCHES,
+        DOWNLOADS,
         EVENT_OUTPUT,
     ],
 )
@@ -252,7 +253,7 @@ from one file'."#,
 );
 
 const SCALE: Command =
-    Command::run(Task::Cluster(Cluster::Scale), "scale [file]", "Change the number of workers in a zone", &[MACHINES, &[EXCEPT], BATCHES, EVENT_OUTPUT]).takes(Positionals::AtMost(1)).long(
+    Command::run(Task::Cluster(Cluster::Scale), "scale [file]", "Change the number of workers in a zone", &[MACHINES, &[EXCEPT], BATCHES, DOWNLOADS, EVENT_OUTPUT]).takes(Positionals::AtMost(1)).long(
         r#"Creates workers that are missing, or lets the last ones leave the cluster and deletes their machines. Only for clusters of 'cluster up'."#,
     );
 

@@ -29,6 +29,7 @@ mod pki;
 mod program;
 mod reset;
 mod rotate_ca;
+mod runtime;
 mod selfhosting;
 pub(super) mod shared;
 mod status;

@@ -14,7 +14,16 @@ use crate::cli::task::{Node, Task};
 pub const NODE: Command = Command::group(
     "node",
     "Prepare, drain, patch and remove nodes",
-    &[CHECK, PREPARE, UNPREPARE, DRAINING, super::patch::NODE_PATCH, REMOVE, CGROUP_DRIVER],
+    &[
+        CHECK,
+        PREPARE,
+        UNPREPARE,
+        DRAINING,
+        super::patch::NODE_PATCH,
+        REMOVE,
+        super::runtime::RUNTIME,
+        CGROUP_DRIVER,
+    ],
 )
 .offered(OURS);
 

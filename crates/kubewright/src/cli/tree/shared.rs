@@ -156,7 +156,7 @@ pub const DOWNLOADS: &[Flag] = &[
     Flag::choice(
         "signatures",
         &["require", "off"],
-        "Whether files must be signed by the Kubernetes release team. Without signatures, the download server is trusted.",
+        "Whether files must be signed by the Kubernetes release team. Without signatures, the download server is trusted, except for containerd.",
     ),
     TRUSTED_ROOT,
     Flag::text(

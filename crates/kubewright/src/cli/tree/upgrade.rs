@@ -38,6 +38,7 @@ pub const UPGRADE: Command = Command::group(
         .takes(Positionals::Any)
         .takes_as_kubewright(Positionals::AtMost(1)),
         NODE,
+        DOWNLOAD,
         REHEARSE,
         CONTINUE,
         ABORT,
@@ -52,6 +53,21 @@ pub const UPGRADE: Command = Command::group(
             .hidden(),
     ],
 );
+
+const DOWNLOAD: Command = Command::run(
+    Task::Upgrade(Upgrade::Download),
+    "download version",
+    "Download the packages and images that this node needs for a version",
+    &[&[IGNORE_PREFLIGHT_ERRORS], EVENT_OUTPUT],
+)
+.takes(Positionals::AtMost(1))
+.long(
+    "For a node whose kubelet comes from a package of apt or dnf. Downloads the packages into the package manager's cache, and \
+     pulls the images. Nothing is installed, and the node keeps its repository. Run it on every node before an upgrade, so that \
+     a missing version shows before the first drain.",
+)
+.example("  {program} upgrade download v1.37.0")
+.offered(OURS);
 
 const CONTINUE: Command =
     Command::run(Task::Upgrade(Upgrade::Continue), "continue", "Finish an interrupted upgrade of this node", &[EVENT_OUTPUT])
@@ -124,6 +140,12 @@ const CARE: &[Flag] = &[
     )
     .offered(OURS),
     BUNDLE_DIGEST.offered(OURS),
+    Flag::switch(
+        "packages",
+        "Also upgrade the packages kubelet, kubectl and kubeadm with apt or dnf: switch the repository, install the version of \
+         the cluster, and hold it.",
+    )
+    .offered(OURS),
     Flag::switch(
         "delete-emptydir-data",
         "With --drain: also evict Pods with emptyDir volumes; the data in these volumes is deleted.",

@@ -3,6 +3,7 @@
 mod check;
 pub(super) mod patch;
 mod prepare;
+mod runtime;
 mod windows;
 
 use std::path::PathBuf;
@@ -35,6 +36,8 @@ pub fn run(command: &Command<'_>, task: Node) -> Result<(), Failure> {
         Node::Drain => run_drain(command),
         Node::Patch => patch::run(command),
         Node::Remove => run_remove(command),
+        Node::RuntimeUpgrade => runtime::upgrade(command),
+        Node::RuntimeRollback => runtime::roll_back(command),
         Node::MigrateCgroupDriver => run_migrate(command),
     }
 }

@@ -81,5 +81,8 @@ pub fn text(host: &str, prospect: &Prospect, width: usize) -> String {
     let held: Vec<String> =
         prospect.updates.held.iter().map(|Update { name, to, .. }| format!("{name} {to}")).collect();
     let held = if held.is_empty() { String::new() } else { format!("; held back: {}", held.join(", ")) };
-    format!("{host:width$}  {}\n", table::cell(&(work + &held)))
+    let indent = width.max(host.len());
+    let remarks =
+        prospect.remarks.iter().map(|remark| format!("{:indent$}  note: {}\n", "", table::cell(remark)));
+    format!("{host:width$}  {}\n", table::cell(&(work + &held))) + &remarks.collect::<String>()
 }

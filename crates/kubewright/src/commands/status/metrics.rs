@@ -7,7 +7,7 @@ use lifecycle::doctor::Diagnosis;
 use super::backups;
 
 /// Renders metrics for node-exporter's textfile collector.
-pub(super) fn metrics(diagnosis: &Diagnosis, has_unfinished_patch: bool, now: Timestamp) -> String {
+pub(super) fn metrics(diagnosis: &Diagnosis, now: Timestamp) -> String {
     let found = &diagnosis.status;
     let mut text = String::new();
     let mut metric = |name: &str, help: &str, values: Vec<(String, i64)>| {
@@ -30,7 +30,7 @@ pub(super) fn metrics(diagnosis: &Diagnosis, has_unfinished_patch: bool, now: Ti
             .map(|node| (labelled("node", &node.name), (node.state == Kubelet::Ready).into()));
         metric("node_ready", "Whether a node is ready.", ready.collect());
     }
-    let unfinished = found.situation.unfinished.len() + usize::from(has_unfinished_patch);
+    let unfinished = found.situation.unfinished.len();
     metric("unfinished_operations", "Operations that have begun and not ended.", one(unfinished as i64));
     if let Some(etcd) = &found.etcd {
         metric(

@@ -16,7 +16,7 @@ use kubeadm::observed::etcd::status::ClusterStatus;
 use kubeadm::situation::Summary;
 use kubeadm::token::find_kubeconfig;
 use lifecycle::doctor::{Cause, Diagnosis};
-use lifecycle::status::history::{self, RunEnding};
+use lifecycle::status::history;
 use lifecycle::status::{ClusterView, Node, Status, StatusRequest};
 
 use self::document::document;
@@ -65,9 +65,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             rendered = format.render(&[document]).map_err(|e| Failure::of(&e))?;
         }
         if flags.bool(names::METRICS) {
-            let has_unfinished_patch =
-                history::patch(command.context).is_some_and(|it| it.ending != RunEnding::Done);
-            rendered = Some(metrics(&found, has_unfinished_patch, now));
+            rendered = Some(metrics(&found, now));
         }
         let text = rendered.unwrap_or_else(|| text(&found, now, detail(command)));
         Ok((found, text))

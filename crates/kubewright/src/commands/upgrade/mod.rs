@@ -32,6 +32,7 @@ pub fn run(command: &Command<'_>, task: Upgrade) -> Result<(), Failure> {
     match task {
         Upgrade::Plan => plan::run(command, &typed),
         Upgrade::Diff => diff::run(command, &typed),
+        Upgrade::Download => download(command),
         Upgrade::Apply => upgrade(command, Scope::Cluster, &typed),
         Upgrade::Rehearse => rehearse::run(command),
         Upgrade::Settle => settle(command),
@@ -83,6 +84,16 @@ fn upgrade(command: &Command<'_>, scope: Scope, typed: &[&str]) -> Result<(), Fa
         UpgradeReport::Done => command.report("", json!({ "result": "done" })),
         UpgradeReport::DryRun => command.report(DRY_RUN, json!({ "result": "dry-run" })),
     }
+    Ok(())
+}
+
+fn download(command: &Command<'_>) -> Result<(), Failure> {
+    let missing = || usage("no version was given", "add it: kubewright upgrade download VERSION");
+    let version = command.invocation.positionals.first().filter(|it| !it.is_empty()).ok_or_else(missing)?;
+    let ignored = command.invocation.flags.list(names::IGNORE_PREFLIGHT_ERRORS);
+    wait(kubeadm::upgrade::download(command.context, version, &ignored))?.map_err(|e| failure(&e))?;
+    let text = format!("This node has downloaded what it needs for {version}.\n");
+    command.report(&text, json!({ "result": "done", "version": version }));
     Ok(())
 }
 
@@ -160,13 +171,18 @@ fn tell_settled(command: &Command<'_>, settled: &Settled) {
     command.report(&text, json!({ "result": result }));
 }
 
-/// The additional steps of `upgrade node`: draining the node and installing a bundle.
+/// The additional steps of `upgrade node`: draining the node, and installing a bundle or packages.
 fn care(scope: Scope, flags: &Flags) -> Result<Care, Failure> {
     if scope == Scope::Cluster || !flags.defines(names::DRAIN) {
         return Ok(Care::default());
     }
     let path = Some(flags.string(names::BUNDLE)).filter(|path| !path.is_empty());
+    let packages = flags.bool(names::PACKAGES);
+    if packages && path.is_some() {
+        return Err(usage("--bundle and --packages exclude each other", "remove one of them"));
+    }
     Ok(Care {
+        packages,
         drain: flags
             .bool(names::DRAIN)
             .then(|| (losses(flags), flags.duration(names::DRAIN_TIMEOUT).or_zero())),
@@ -194,6 +210,10 @@ fn common(command: &Command<'_>) -> CommonRequest {
             print_config: switch(names::PRINT_CONFIG),
         },
     }
+}
+
+fn usage(message: &str, help: &str) -> Failure {
+    Failure::invalid(Code("upgrade.usage"), message, Some(help.into()))
 }
 
 fn failure(error: &UpgradeError) -> Failure {

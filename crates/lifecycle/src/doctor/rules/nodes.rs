@@ -108,7 +108,14 @@ fn cordons(look: &Look<'_>) -> Vec<Fault> {
     let fault = |node: &Node| {
         let name = &node.name;
         let message = format!("node {name} gets no new Pods");
-        Fault::note(Part::Node, Code("doctor.node-cordoned"), message).on(name).advise(
+        let fault = Fault::note(Part::Node, Code("doctor.node-cordoned"), message).on(name);
+        if node.is_in_maintenance {
+            let finish = "Kubewright has cordoned it, and uncordons it when that command ends. If it has failed, find out why";
+            return fault.advise(
+                Step::decision(finish).running("kubewright doctor").on(StepPlace::Node(name.clone())),
+            );
+        }
+        fault.advise(
             Step::decision("when its maintenance is over, uncordon it")
                 .running(format!("kubectl uncordon {}", ShellWord::new(name))),
         )

@@ -5,8 +5,11 @@ use std::io::ErrorKind;
 use cri::{Failure, RUNTIME_READY};
 use host::Code;
 use host::service::{Query, exists};
+use kubeadm::actions::bundled::layout::Layout;
 use kubeadm::actions::node::containerd::CONFIG;
+use kubeadm::observed::containerd::NAME;
 use kubeadm::observed::evidence;
+use kubeadm::observed::service::Service;
 
 use super::Rule;
 use super::kubelet::set_field;
@@ -16,7 +19,7 @@ use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] = &[unreachable, not_ready];
+pub(super) const RULES: &[Rule] = &[unreachable, not_ready, unprotected];
 
 /// The service behind the socket that the kubelet calls, if this machine has it.
 pub(super) fn service(look: &Look<'_>) -> Option<&'static str> {
@@ -136,4 +139,30 @@ fn not_ready(look: &Look<'_>) -> Vec<Fault> {
         .advise_all(by_its_log(look))
     };
     conditions.map(fault).collect()
+}
+
+/// containerd has the unit that Kubewright 0.3.0 has installed, and no drop-in makes up for it.
+fn unprotected(look: &Look<'_>) -> Vec<Fault> {
+    const DIRECTORY: &str = "/etc/systemd/system/containerd.service.d";
+    let is_former = |service: Service| {
+        let (text, layout) = (look.text(&service.unit)?, Layout::observe(look.host).ok()?);
+        Some(layout.is_unprotected_runtime_unit(text.as_bytes()))
+    };
+    let service = Service::observe(look.host, NAME).filter(|service| service.oom_score == Some(0));
+    if service.and_then(is_former) != Some(true) {
+        return Vec::new();
+    }
+    let message =
+        "containerd is not protected from the out-of-memory killer, and Pods can open only 1024 files";
+    let settings = r"[Service]\nOOMScoreAdjust=-999\nLimitNOFILE=1048576\n";
+    vec![
+        Fault::note(Part::Runtime, Code("doctor.runtime-unit"), message)
+            .repair("create a directory for its settings", format!("mkdir -p {DIRECTORY}"))
+            .repair("set both", format!("printf '{settings}' | tee {DIRECTORY}/10-limits.conf"))
+            .repair("let systemd read them", "systemctl daemon-reload")
+            .repair(
+                "restart containerd; Pods keep running, and new ones get the limit",
+                "systemctl restart containerd",
+            ),
+    ]
 }

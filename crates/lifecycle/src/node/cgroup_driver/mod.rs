@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::api::internal::Timeouts;
-use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_CONFIG, KUBELET_KUBECONFIG};
+use cluster::artifacts::layout::KUBELET_CONFIG;
 use cluster::artifacts::object::{KUBE_SYSTEM, Object, Upsert};
 use cri::CgroupDriver;
 use host::service::ServiceAction;
@@ -28,7 +28,7 @@ use kubeadm::actions::node::drain::{Drain, Losses};
 use kubeadm::actions::node::known_runtime::KnownRuntime;
 use kubeadm::actions::node::runtime_restart::RestartRuntime;
 use kubeadm::change::{Change, Run};
-use kubeadm::observed::{self_hosted, this_node};
+use kubeadm::observed::self_hosted;
 use kubeadm::plan::overlay::Overlay;
 use kubeadm::plan::{Plan, RunError, RunState, Step, run as carry_out};
 use pki::KeyAlgorithm;
@@ -36,7 +36,7 @@ use serde_json::json;
 
 use super::drift::own_changes;
 use super::error::NodeError;
-use cluster::artifacts::layout::MANIFESTS_DIR;
+use super::standstill;
 use cluster::artifacts::static_pod::Component;
 use facts::Facts;
 use kubeadm::actions::components::change::ComponentChange;
@@ -80,10 +80,7 @@ pub async fn migrate_cgroup_driver(
     request: &MigrateRequest,
 ) -> Result<Migration, NodeError> {
     self_hosted::refuse::<NodeError>(context, "node cgroup-driver migrate")?;
-    let kubeconfig = request.kubeconfig.clone().unwrap_or_else(|| {
-        let is_control_plane = this_node::has_control_plane(context.host);
-        if is_control_plane { ADMIN_KUBECONFIG } else { KUBELET_KUBECONFIG }.into()
-    });
+    let kubeconfig = standstill::kubeconfig(context.host, request.kubeconfig.as_deref());
     let facts = facts::observe(context, request, &kubeconfig).await?;
     let steps = plan(request, &facts);
     let plan = Plan { operation: PHASE, steps };
@@ -196,27 +193,8 @@ fn changes(driver: CgroupDriver, facts: &Facts) -> Vec<Change> {
 }
 
 fn start(facts: &Facts) -> Vec<Change> {
-    let timeouts = Timeouts::default();
-    let mut changes = vec![
-        Change::Kubelet(KubeletChange::Service(ServiceAction::Start)),
-        Change::Kubelet(KubeletChange::Healthy {
-            address: facts.settings.health_address.clone(),
-            port: facts.settings.health_port,
-            limit: timeouts.kubelet_health_check,
-        }),
-    ];
-    let limit = if facts.has_control_plane {
-        // The node cannot become Ready until its API server has restarted.
-        timeouts.control_plane_component_health_check * 2
-    } else {
-        timeouts.kubelet_health_check
-    };
-    if facts.has_control_plane {
-        // The kubelet may report through another node's API server, and the turn must last until etcd is back.
-        let (manifests, api_server_address) = (MANIFESTS_DIR.into(), "127.0.0.1".into());
-        changes.push(Change::Component(ComponentChange::Healthy { manifests, api_server_address, limit }));
-    }
-    changes.push(Change::Node(NodeChange::Ready { node: facts.node.clone(), limit }));
+    let mut changes =
+        standstill::start(ServiceAction::Start, &facts.node, &facts.settings, facts.has_control_plane);
     changes.push(Change::Component(ComponentChange::EndDisruption));
     changes
 }

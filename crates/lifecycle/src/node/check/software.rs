@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cluster::api::version::{KubernetesVersion, minimum_kubelet_version};
+use cluster::api::version::minimum_kubelet_version;
 use cluster::artifacts::layout::CNI_PLUGINS_DIR;
 use cluster::release::Release;
 use cri::endpoint::{CONTAINERD, CRI_DOCKERD};
@@ -10,12 +10,13 @@ use host::HostError;
 use host::service::Query;
 use host::service::ServiceManager;
 use kubeadm::actions::node::containerd::Unfit;
+use kubeadm::observed::packages;
 use kubeadm::preflight::extra::Extra;
 use kubeadm::preflight::{Check, checks};
 use serde_json::Value;
+use upstream::containerd::{ContainerdVersion, VULNERABILITIES};
 
 use super::{CheckResult, Fact, HostReadiness, Look, Remark};
-use crate::node::packages;
 use crate::node::prepare::{effect, facts::serving, runtime};
 
 /// The executables of known container runtimes.
@@ -72,16 +73,17 @@ fn runtimes(look: &Look<'_>) -> Vec<Fact> {
     ]
 }
 
-/// Names a containerd that lacks the security fixes of 2.3.9. The pinned one may be among them, if no later digest was at hand.
+/// Names a containerd that lacks known security fixes.
 fn unfixed(name: &str, version: &str) -> Option<Remark> {
-    let KubernetesVersion { major, minor, patch, .. } = version.parse().ok()?;
-    (name == "containerd" && matches!((major, minor, patch), (2, 3, ..=8) | (2, 4, ..=3))).then(|| {
-        let message = format!(
-            "containerd {version} lacks the security fixes of 2.3.9 (CVE-2026-53490, CVE-2026-156993, CVE-2026-156994)"
-        );
-        Remark::new(HostReadiness::Note, message)
-            .fixed_by("install a release that has them: from your distribution, or by kubewright node prepare --pins FILE")
-    })
+    let version = ContainerdVersion::parse(version).filter(|it| name == "containerd" && it.lacks_fixes())?;
+    let remark = Remark::new(
+        HostReadiness::Note,
+        format!("containerd {version} lacks the fixes for {VULNERABILITIES}"),
+    );
+    Some(
+        remark
+            .fixed_by(format!("install {} or later: kubewright node runtime upgrade", version.with_fixes())),
+    )
 }
 
 /// What containerd makes of its settings.

@@ -21,6 +21,10 @@ pub enum PatchError {
     NoManager,
     #[error("{holder} holds {path}, so no package can be changed")]
     PackagesLocked { path: PathBuf, holder: String },
+    #[error("apt has no sources, so it is not known which updates exist")]
+    NoSources,
+    #[error("a source of packages cannot be read, so it is not known which updates exist")]
+    SourceUnread(#[source] HostError),
     #[error("the host was told to reboot, and has the same boot ID as before")]
     NotRebooted,
     #[error("the node is not back after {minutes} minutes: {lack}")]
@@ -44,7 +48,9 @@ impl Explain for PatchError {
 
     fn code(&self) -> Code {
         match self {
-            Self::NoManager | Self::PackagesLocked { .. } => Code("patch.packages"),
+            Self::NoManager | Self::PackagesLocked { .. } | Self::NoSources | Self::SourceUnread(_) => {
+                Code("patch.packages")
+            }
             Self::NotRebooted | Self::NotBack { .. } | Self::Failed { .. } | Self::Vanished => {
                 Code("patch.failed")
             }
@@ -55,6 +61,8 @@ impl Explain for PatchError {
     fn help(&self) -> Option<String> {
         Some(match self {
             Self::NoManager => "name your own command for the updates after two dashes: -- COMMAND".into(),
+            Self::NoSources => "add the sources of the distribution, and run the command again".into(),
+            Self::SourceUnread(_) => "make the source reachable, or disable it, and run the command again".into(),
             Self::PackagesLocked { .. } => "wait until it has ended, and run the command again".into(),
             Self::Host(_) | Self::Node(_) | Self::Change(_) => return self.inner()?.help(),
             _ => "see on that host: journalctl --unit kubewright-patch. Mend the cause, and run the command again; or give up there: \

@@ -4,6 +4,7 @@
 
 mod error;
 mod note;
+mod reboot;
 mod service;
 mod updates;
 
@@ -29,6 +30,8 @@ use super::NodeError;
 use super::remove::administrator;
 pub use error::PatchError;
 pub use note::{Note, Stage};
+use reboot::RebootNeed;
+use service::SERVICE;
 pub use service::go_on;
 pub use updates::{Update, Updates};
 
@@ -71,6 +74,9 @@ pub struct Prospect {
     pub is_unfinished: bool,
     /// An interrupted run with the same order has finished this node.
     pub is_done: bool,
+    /// What the user should know before agreeing, and what could not be found out.
+    #[serde(default)]
+    pub remarks: Vec<String>,
 }
 
 impl Prospect {
@@ -105,19 +111,31 @@ pub async fn look(context: Context<'_>, order: &Order) -> Result<Prospect, Patch
     }
     Operation::Patch.check(context).await?;
     let has_command = !order.command.is_empty();
-    let updates = if has_command { Updates::default() } else { Updates::find(host, order.with_runtime)? };
+    let updates = if has_command { Updates::default() } else { Updates::find(context, order.with_runtime)? };
     let failed = note.as_ref().filter(|note| matches!(note.stage, Stage::Failed(_)));
-    let is_needed = updates.has_kernel() || updates::wait_for_reboot(host) || owes_reboot(context, failed)?;
+    let RebootNeed { is_owed, mut remarks } = RebootNeed::observe(host)?;
+    let is_needed = updates.has_kernel() || is_owed || owes_reboot(context, failed)?;
+    remarks.extend(updates::remark_on_sources(host)?.filter(|_| !has_command));
+    // Any update or command can ask for a reboot.
+    if order.reboot.is_due(is_needed || has_command || !updates.chosen.is_empty()) {
+        remarks.extend(
+            Outage::effect_on_cluster(context).await.map(|effect| format!("if it reboots: {effect}")),
+        );
+    }
     let is_of_this_run =
         |note: &Note| note.order == *order && context.clock.now().duration_since(note.began) < SAME_RUN;
     // `node patch` leaves such a note after a reboot too, and updates may have come since.
-    let is_done = failed.is_none() && updates.chosen.is_empty() && note.as_ref().is_some_and(is_of_this_run);
+    let is_done = failed.is_none()
+        && updates.chosen.is_empty()
+        && (!is_owed || order.reboot == Reboot::Never)
+        && note.as_ref().is_some_and(is_of_this_run);
     Ok(Prospect {
         updates,
         has_command,
         reboots: order.reboot.is_due(is_needed),
         is_unfinished: failed.is_some(),
         is_done,
+        remarks,
     })
 }
 
@@ -149,13 +167,13 @@ pub async fn begin(
         };
         note.save(context)?;
     }
-    Ok(service::start(host)?)
+    Ok(SERVICE.start(context)?)
 }
 
 /// How far the service is. Fails if it has failed, or is gone.
 pub fn stage(context: Context<'_>) -> Result<Stage, PatchError> {
     // The service writes its result before it ends, so it is asked first.
-    let is_working = is_active(context.host, service::UNIT)?;
+    let is_working = is_active(context.host, SERVICE.unit)?;
     match Note::load(context).map(|note| note.stage) {
         Some(Stage::Failed(reason)) => Err(PatchError::Failed { reason }),
         Some(stage @ (Stage::Done { .. } | Stage::Rebooting)) => Ok(stage),
@@ -193,7 +211,7 @@ pub async fn abort(context: Context<'_>) -> Result<bool, PatchError> {
     let note = host.failed_reads().require_none(|| Note::load(context))?;
     // While it updates, it keeps the lock, and this command is refused.
     if note.as_ref().is_some_and(|note| note.stage == Stage::Returning) {
-        host.service(ServiceAction::Stop, service::UNIT)?;
+        host.service(ServiceAction::Stop, SERVICE.unit)?;
     }
     let _permit = Permit::take(context, Operation::PatchAbort).await?;
     let client = client(context).await?;
@@ -209,7 +227,7 @@ pub async fn abort(context: Context<'_>) -> Result<bool, PatchError> {
         )
         .await?;
     }
-    service::remove(host)?;
+    SERVICE.remove(context)?;
     Ok(Note::remove(context)? || had_turn)
 }
 

@@ -8,59 +8,34 @@ use cluster::api::endpoint::local_url;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::{Client, Deadline, ObjectPath, Poll};
 use host::action::Action;
-use host::files::FileSpec;
 use host::service::ServiceAction;
-use host::{Diagnostic, Host, HostError, Observe};
+use host::{Diagnostic, HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
 use kubeadm::actions::node::drain;
-use kubeadm::actions::unit::{self, Unit};
+use kubeadm::actions::unit::ResumingService;
 use kubeadm::observed::node_object::is_ready;
 use kubeadm::observed::this_node;
 use kubeadm::situation::{Operation, Permit, administrator};
 
+use super::reboot::RebootNeed;
 use super::{Note, PatchError, RETURN_TIMEOUT, Reboot, Stage, Updates, client, updates};
 
-pub(super) const UNIT: &str = "kubewright-patch.service";
+pub(super) const SERVICE: ResumingService = ResumingService {
+    unit: "kubewright-patch.service",
+    description: "Patches this node, and uncordons it",
+    words: &["node", "patch", "--continue"],
+};
 const KUBELET: &str = "kubelet";
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const PARAMETERS: [&str; 3] =
     ["net/ipv4/ip_forward", "net/ipv6/conf/all/forwarding", "net/bridge/bridge-nf-call-iptables"];
 /// After a boot, a timer's command may have the host lock first.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
+/// zypper has succeeded, and asks for a reboot, or has updated itself.
+const ZYPPER_SUCCESSES: [&str; 2] = ["exit status 102", "exit status 103"];
 const API_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Starts the service now, and at each boot until it has ended.
-pub(super) fn start(host: &dyn Host) -> Result<(), HostError> {
-    let unit = Unit::new("Patches this node, and uncordons it")
-        .set("After", "kubelet.service")
-        .section("Service")
-        .runs(&unit::install_program(host)?, &["node", "patch", "--continue"])
-        .set("Restart", "on-abnormal")
-        // Services that an update has started must outlive it.
-        .set("KillMode", "process")
-        .set("Environment", "NEEDRESTART_SUSPEND=1")
-        .section("Install")
-        .set("WantedBy", "multi-user.target");
-    host.write_file(&FileSpec::new(&file(), 0o644, unit.text().as_bytes()))?;
-    host.act(Action::Enable(UNIT))?;
-    host.service(ServiceAction::Start, UNIT)
-}
-
-/// The service can call this itself.
-pub(super) fn remove(host: &dyn Host) -> Result<(), HostError> {
-    if host.info(&file())?.is_some() {
-        host.act(Action::Disable(UNIT))?;
-        host.remove_file(&file())?;
-        host.act(Action::ReloadUnits)?;
-    }
-    Ok(())
-}
-
-fn file() -> PathBuf {
-    Path::new(unit::DIRECTORY).join(UNIT)
-}
 
 pub(super) fn boot_id(host: &dyn Observe) -> Result<String, HostError> {
     Ok(String::from_utf8_lossy(&host.read(Path::new(BOOT_ID))?.unwrap_or_default()).trim().into())
@@ -76,15 +51,15 @@ pub(super) fn parameters(host: &dyn Observe) -> Vec<PathBuf> {
 pub async fn go_on(context: Context<'_>) -> Result<Option<Stage>, PatchError> {
     let note = context.host.failed_reads().require_none(|| Note::load(context))?;
     let Some(mut note) = note.filter(|note| note.stage.activity().is_some()) else {
-        return Ok(remove(context.host).map(|()| None)?);
+        return Ok(SERVICE.remove(context).map(|()| None)?);
     };
     if let Err(error) = carry_out(context, &mut note).await {
         note.reach(context, Stage::Failed(Diagnostic::of(&error).one_line()))?;
-        remove(context.host)?;
+        SERVICE.remove(context)?;
         return Err(error);
     }
     if note.stage != Stage::Rebooting {
-        remove(context.host)?;
+        SERVICE.remove(context)?;
     }
     Ok(Some(note.stage))
 }
@@ -98,9 +73,12 @@ async fn carry_out(context: Context<'_>, note: &mut Note) -> Result<(), PatchErr
     if note.stage == Stage::Updating {
         // After a power cut, the reboot is still to come.
         note.boot = boot_id(host)?;
+        // Other nodes should not wait for their turn meanwhile.
+        updates::wait_for_lock(context)?;
         Disruption::begin(context, &permit, &outage).await?.outlast().await;
-        let updated = update(context, note);
-        if updated.is_ok() && note.order.reboot.is_due(note.has_kernel || updates::wait_for_reboot(host)) {
+        let updated =
+            update(context, note).and_then(|()| Ok(note.has_kernel || RebootNeed::observe(host)?.is_owed));
+        if updated.as_ref().is_ok_and(|is_needed| note.order.reboot.is_due(*is_needed)) {
             // The other members may have changed meanwhile.
             return reboot(context, note, Disruption::begin(context, &permit, &outage).await?).await;
         }
@@ -129,12 +107,20 @@ async fn end_turn(context: Context<'_>, permit: &Permit) -> Result<(), PatchErro
 
 fn update(context: Context<'_>, note: &mut Note) -> Result<(), PatchError> {
     if let [program, arguments @ ..] = note.order.command.as_slice() {
-        return Ok(context.host.act(Action::Maintain { program, arguments })?);
+        return match context.host.act(Action::Maintain { program, arguments }) {
+            Err(HostError::Failed { status, .. })
+                if Path::new(program).ends_with("zypper") && ZYPPER_SUCCESSES.contains(&status.as_str()) =>
+            {
+                note.has_kernel |= status == ZYPPER_SUCCESSES[0];
+                Ok(note.save(context)?)
+            }
+            ended => Ok(ended?),
+        };
     }
-    let updates = Updates::find(context.host, note.order.with_runtime)?;
+    let updates = Updates::find(context, note.order.with_runtime)?;
     note.has_kernel |= updates.has_kernel();
     note.save(context)?;
-    updates.install(context.host)
+    updates.install(context)
 }
 
 async fn reboot(context: Context<'_>, note: &mut Note, mut disruption: Disruption) -> Result<(), PatchError> {

@@ -2,16 +2,21 @@
 
 use std::path::Path;
 
-use host::action::Action;
 use host::packages::{PackageAction, PackageManager};
-use host::{Host, HostError};
+use host::service::Query;
+use host::{HostError, Observe};
+use kubeadm::Context;
+use kubeadm::actions::packages::lock;
+use kubeadm::observed::distribution::Distribution;
 use serde::{Deserialize, Serialize};
 
 use super::PatchError;
-use crate::node::packages::KUBERNETES;
+use crate::node::NodeError;
+use crate::node::prepare::effect::apt_sources;
+use kubeadm::observed::packages::KUBERNETES;
 
-/// They come with Kubernetes, and are upgraded with it.
-const WITH_KUBERNETES: [&str; 2] = ["kubernetes-cni", "cri-tools"];
+/// It comes with Kubernetes, as do all packages whose names begin with `kubernetes`.
+const CRICTL: &str = "cri-tools";
 const RUNTIMES: [&str; 9] = [
     "containerd",
     "containerd.io",
@@ -24,8 +29,6 @@ const RUNTIMES: [&str; 9] = [
     "moby-engine",
 ];
 const KERNELS: [&str; 2] = ["linux-image-", "kernel-core"];
-/// Packages of the Debian family create this file.
-const REBOOT_REQUIRED: &str = "/run/reboot-required";
 
 /// A package with a newer version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,33 +48,36 @@ pub struct Updates {
 }
 
 impl Updates {
-    /// Refreshes the index of packages, and reads it.
-    pub(super) fn find(host: &dyn Host, with_runtime: bool) -> Result<Self, PatchError> {
-        let manager = manager(host)?;
-        for path in manager.locks().iter().map(Path::new) {
-            if let Some(process) = host.lock_holder(path)? {
-                let name = host.read(Path::new(&format!("/proc/{process}/comm")))?.unwrap_or_default();
-                let holder = format!("{} (process {process})", String::from_utf8_lossy(&name).trim());
-                return Err(PatchError::PackagesLocked { path: path.into(), holder });
-            }
+    /// Refreshes the index of packages, and reads it. Fails if a source cannot be read: it may have updates.
+    pub(super) fn find(context: Context<'_>, with_runtime: bool) -> Result<Self, PatchError> {
+        let (host, manager) = (context.host, manager(context.host)?);
+        if manager == PackageManager::Apt && apt_sources(host).map_err(NodeError::from)?.is_empty() {
+            return Err(PatchError::NoSources);
         }
-        host.act(Action::Packages(manager, PackageAction::Refresh))?;
+        run(context, PackageAction::RefreshAll).map_err(|error| match error {
+            PatchError::Host(source @ HostError::Failed { .. }) => PatchError::SourceUnread(source),
+            other => other,
+        })?;
         let list = |with_held| {
-            let listed =
-                host.act_and_read(Action::Packages(manager, PackageAction::ListUpdates { with_held }))?;
-            Ok::<_, HostError>(listed.lines().filter_map(|line| parse(manager, line)).collect::<Vec<_>>())
+            let listed = run(context, PackageAction::ListUpdates { with_held })?;
+            Ok::<_, PatchError>(listed.lines().filter_map(|line| parse(manager, line)).collect::<Vec<_>>())
         };
-        Ok(Self::choose(list(false)?, list(true)?, with_runtime))
+        let installable =
+            if manager == PackageManager::Apt { list(false)? } else { installable_by_dnf(host)? };
+        Ok(Self::choose(installable, list(true)?, with_runtime))
     }
 
     fn choose(mut chosen: Vec<Update>, mut held: Vec<Update>, with_runtime: bool) -> Self {
         let stays = |name: &str| {
+            // Fedora puts the minor version into the names: `kubernetes1.29-kubeadm`, `cri-o1.29`.
+            let name = name.split_once("1.").map_or(name, |(plain, _)| plain);
             KUBERNETES.contains(&name)
-                || WITH_KUBERNETES.contains(&name)
+                || name.split('-').next() == Some("kubernetes")
+                || name == CRICTL
                 || (!with_runtime && RUNTIMES.contains(&name))
         };
         chosen.retain(|update| !stays(&update.name));
-        held.retain(|update| !chosen.contains(update));
+        held.retain(|update| chosen.iter().all(|other| other.name != update.name));
         Self { chosen, held }
     }
 
@@ -80,9 +86,8 @@ impl Updates {
     }
 
     /// Also completes what an earlier run has left half installed.
-    pub(super) fn install(&self, host: &dyn Host) -> Result<(), PatchError> {
-        let manager = manager(host)?;
-        let is_apt = manager == PackageManager::Apt;
+    pub(super) fn install(&self, context: Context<'_>) -> Result<(), PatchError> {
+        let is_apt = manager(context.host)? == PackageManager::Apt;
         let newer = self.chosen.iter().filter(|it| it.from.is_some() || !is_apt).map(|it| it.name.clone());
         // Named in this way, they are not updated as dependencies either.
         let kept = self.held.iter().filter_map(|it| match &it.from {
@@ -90,26 +95,66 @@ impl Updates {
             None => (!is_apt).then(|| format!("--exclude={}", it.name)),
         });
         let words: Vec<String> = newer.chain(kept).collect();
-        host.act(Action::Packages(manager, PackageAction::Complete))?;
+        run(context, PackageAction::Complete)?;
         if !self.chosen.is_empty() {
-            host.act(Action::Packages(manager, PackageAction::Update(&words)))?;
+            run(context, PackageAction::Update(&words))?;
         }
         Ok(())
     }
 }
 
-/// Whether the distribution says that installed updates wait for a reboot.
-pub(super) fn wait_for_reboot(host: &dyn Host) -> bool {
-    let says_so = |error: HostError| matches!(error, HostError::Failed { status, stderr, .. } if status == "exit status 1" && stderr.is_empty());
-    match manager(host) {
-        Ok(manager @ PackageManager::Dnf) => {
-            host.act(Action::Packages(manager, PackageAction::AskForReboot)).is_err_and(says_so)
-        }
-        _ => host.exists(Path::new(REBOOT_REQUIRED)),
+/// Says if the host's repositories can have no updates, because they belong to one release of its image.
+pub(super) fn remark_on_sources(host: &dyn Observe) -> Result<Option<String>, HostError> {
+    const RELEASE: &str = "/etc/dnf/vars/releasever";
+    let is_fixed = Distribution::observe(host)?.id == "amzn" && !host.try_exists(Path::new(RELEASE))?;
+    Ok(is_fixed.then(|| format!("Amazon Linux offers no updates beyond the release of its image; to get them: echo latest >{RELEASE}")))
+}
+
+/// Waits until no other program changes packages. A host without apt and dnf has no lock to wait for.
+pub(super) fn wait_for_lock(context: Context<'_>) -> Result<(), PatchError> {
+    manager(context.host).map_or(Ok(()), |manager| lock::wait(context, manager).map_err(locked))
+}
+
+fn run(context: Context<'_>, action: PackageAction<'_>) -> Result<String, PatchError> {
+    lock::run(context, manager(context.host)?, action).map_err(locked)
+}
+
+fn locked(error: HostError) -> PatchError {
+    match error {
+        HostError::Locked { path, holder } => PatchError::PackagesLocked { path, holder },
+        other => other.into(),
     }
 }
 
-fn manager(host: &dyn Host) -> Result<PackageManager, PatchError> {
+/// Only `check-update` leaves out what the plugin versionlock holds.
+fn installable_by_dnf(host: &dyn Observe) -> Result<Vec<Update>, HostError> {
+    const HAS_UPDATES: i32 = 100;
+    let answer = host.query(Query::DnfUpdates)?;
+    if answer.success || answer.code == Some(HAS_UPDATES) {
+        return Ok(parse_checked(&answer.stdout));
+    }
+    Err(HostError::Failed {
+        command: "dnf check-update".into(),
+        status: answer.status,
+        stderr: answer.stderr.trim().into(),
+    })
+}
+
+/// `check-update` prints `NAME.ARCHITECTURE VERSION REPOSITORY`, in two lines if the name is long. A second table lists the
+/// packages that take the place of others.
+fn parse_checked(text: &str) -> Vec<Update> {
+    let words: Vec<&str> = text.split_whitespace().take_while(|word| *word != "Obsoleting").collect();
+    let update = |pair: &[&str]| {
+        let [package, version] = pair else { return None };
+        let (name, _) = package
+            .rsplit_once('.')
+            .filter(|_| version.starts_with(|c: char| c.is_ascii_digit()) && version.contains('-'))?;
+        Some(Update { name: name.into(), from: None, to: (*version).into() })
+    };
+    words.windows(2).filter_map(update).collect()
+}
+
+pub(super) fn manager(host: &dyn Observe) -> Result<PackageManager, PatchError> {
     let is_known = |it: &PackageManager| matches!(it, PackageManager::Apt | PackageManager::Dnf);
     PackageManager::found(host).into_iter().find(is_known).ok_or(PatchError::NoManager)
 }
@@ -153,5 +198,18 @@ mod tests {
         );
         assert!(usual.has_kernel() && usual.chosen[1].from.is_none());
         assert_eq!(names(&choose(true).held), "kubeadm nginx");
+    }
+
+    #[test]
+    fn dnf_installs_only_what_it_checks_and_no_package_of_kubernetes() {
+        let checked = "\nkubernetes1.29-kubeadm.x86_64  1.29.15-1.fc41  updates\ncri-o1.29.x86_64  1.29.13-1  updates\n\
+            a-very-long-name-that-dnf-wraps.noarch\n    2:1.2-3.el9  baseos\nObsoleting Packages\nnew.noarch  2-1  baseos\n";
+        let all = ["kernel-core\t2-1", "a-very-long-name-that-dnf-wraps\t2:1.2-3.el9"];
+        let all = all.iter().filter_map(|line| parse(PackageManager::Dnf, line)).collect();
+        let updates = Updates::choose(parse_checked(checked), all, false);
+        let names =
+            |all: &[Update]| all.iter().map(|it| format!("{} {}", it.name, it.to)).collect::<Vec<_>>();
+        assert_eq!(names(&updates.chosen), ["a-very-long-name-that-dnf-wraps 2:1.2-3.el9"]);
+        assert_eq!((names(&updates.held), updates.has_kernel()), (vec!["kernel-core 2-1".into()], false));
     }
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::from_packages::{is_asked_for, unpinned};
 use super::needed_packages;
-use crate::node::packages;
+use kubeadm::observed::packages;
 
 /// No package of Debian owns this directory, so dpkg removes it with the CNI plugins if nothing else is in it.
 const OPT: &str = "/opt";

@@ -11,6 +11,7 @@ use host::service::{Query, ServiceAction};
 use host::{Diagnostic, Host, HostError, KeepTop, Observe};
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::{ITSELF, doing};
+use kubeadm::actions::packages::lock as package_lock;
 use kubeadm::actions::unit;
 use kubeadm::context::event::{Warning, WarningPrefix};
 use kubeadm::reset::unmount;
@@ -18,13 +19,13 @@ use kubeadm::{Context, Event};
 use serde::{Deserialize, Serialize};
 
 use super::brought::Brought;
+use super::choices;
 use super::facts::CONTAINERD;
 use super::kept::{Kept, keep, restore};
 use super::network::{self, BRIDGE};
 use super::parameters::{self, Parameter};
 use super::step::Step;
-use super::{choices, package_lock};
-use crate::node::packages;
+use kubeadm::observed::packages;
 
 /// The record. Its directory also holds the backups of replaced files.
 pub(super) const NOTES: &str = "earlier/notes.json";
@@ -165,8 +166,10 @@ impl Earlier {
     ) -> Result<(), PrepareError> {
         let (host, state) = (context.host, context.state_directory);
         let act = |action| {
-            package_lock::wait(context, manager)?;
-            host.act(Action::Packages(manager, action)).map_err(PrepareError::Packages)
+            package_lock::run(context, manager, action).map(drop).map_err(|error| match error {
+                HostError::Locked { .. } => error.into(),
+                _ => PrepareError::Packages(error),
+            })
         };
         act(PackageAction::Refresh)?;
         package_lock::wait(context, manager)?;

@@ -25,7 +25,8 @@ pub(super) fn programs(
     facts: &Facts,
     earlier: Option<&Earlier>,
 ) -> Result<Vec<Step>, PrepareError> {
-    let has_runtime = has_runtime(host, package, facts, earlier);
+    let has_runtime =
+        has_runtime(host, package, facts, earlier) || package.obstacle_to_runtime(host)?.is_some();
     let config = Path::new(containerd::CONFIG);
     let is_configured = host.info(config)?.is_some();
     let has_config = has_runtime || facts.is_in_use || is_configured;

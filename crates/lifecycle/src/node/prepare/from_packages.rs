@@ -13,7 +13,7 @@ use super::effect::apt_sources;
 use super::facts::{CONTAINERD, Facts};
 use super::runtime;
 use super::step::{Content, Step};
-use crate::node::packages;
+use kubeadm::observed::packages::{self, EXCLUDED};
 
 /// Where Kubernetes publishes packages.
 pub const PUBLISHED: &str = "https://pkgs.k8s.io/core:/stable:";
@@ -23,8 +23,6 @@ const CRICTL: &str = "cri-tools";
 const APT_LIST: &str = "/etc/apt/sources.list.d/kubernetes.list";
 /// The path of the repository key on rpm-based distributions.
 const RPM_KEY: &str = "/etc/pki/rpm-gpg/RPM-GPG-KEY-kubernetes";
-/// The packages that a system upgrade must skip.
-const EXCLUDED: &str = "kubelet kubeadm kubectl cri-tools kubernetes-cni";
 /// The timeout for downloading the repository key, a small file on the package server.
 const KEY_DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// The paths of the kubelet's systemd drop-in. The packages kubeadm and kubewright-kubeadm install one. If none exists,
@@ -88,7 +86,14 @@ impl Packages {
     /// Returns the steps that install missing packages and configure the runtime for Kubernetes.
     pub fn programs(&self, host: &dyn Observe, facts: &Facts) -> Result<Vec<Step>, PrepareError> {
         let installed = packages::complete(host, self.manager)?;
-        let is_missing = |name: &&str| !installed.contains(*name);
+        // The programs of a node are replaced by an upgrade.
+        let mut of_other_version = packages::kubernetes(host)?;
+        of_other_version.retain(|package| {
+            let version = packages::kubernetes_version(&package.version).map(|version| version.to_string());
+            !facts.is_in_use && self.patch.is_some() && version != self.patch
+        });
+        let is_missing =
+            |name: &&str| !installed.contains(*name) || of_other_version.iter().any(|it| it.name == *name);
         let kubernetes = NEEDED.into_iter().chain(self.has_crictl.then_some(CRICTL)).filter(is_missing);
         let mut names: Vec<String> = kubernetes.map(|name| self.pinned(name)).collect();
         let brings_runtime = facts.other_runtime().is_none() && host.find_program(CONTAINERD).is_none();
@@ -103,7 +108,7 @@ impl Packages {
         if !names.is_empty() {
             steps.push(Step::Install { manager: self.manager, names });
         }
-        steps.extend(self.hold(host)?);
+        steps.extend(self.hold(host, !of_other_version.is_empty())?);
         if !is_any(host, &DROP_INS)? {
             let content = Content::Made(drop_in(self.family).into());
             steps.push(Step::Write { path: DROP_INS[0].into(), mode: 0o644, content });
@@ -120,11 +125,11 @@ impl Packages {
     }
 
     /// Returns the step that holds packages with apt or zypper. For dnf and yum, the repository file excludes them.
-    fn hold(&self, host: &dyn Observe) -> Result<Option<Step>, HostError> {
+    fn hold(&self, host: &dyn Observe, are_replaced: bool) -> Result<Option<Step>, HostError> {
         if !matches!(self.manager, PackageManager::Apt | PackageManager::Zypper) {
             return Ok(None);
         }
-        let held = packages::kubernetes(host)?.into_iter().filter(|package| package.is_held);
+        let held = packages::kubernetes(host)?.into_iter().filter(|package| package.is_held && !are_replaced);
         let held: Vec<String> = held.map(|package| package.name).collect();
         let names = NEEDED[..2].iter().map(|name| (*name).to_owned()).filter(|name| !held.contains(name));
         let names: Vec<String> = names.collect();
@@ -134,11 +139,7 @@ impl Packages {
     /// Returns the package name with the requested version, in the package manager's syntax.
     fn pinned(&self, name: &str) -> String {
         match &self.patch {
-            Some(patch) if NEEDED[..2].contains(&name) => match self.manager {
-                PackageManager::Apt => format!("{name}={patch}-*"),
-                PackageManager::Dnf | PackageManager::Yum => format!("{name}-{patch}"),
-                PackageManager::Zypper => format!("{name}={patch}"),
-            },
+            Some(patch) if NEEDED[..2].contains(&name) => self.manager.with_version(name, patch),
             _ => name.to_owned(),
         }
     }

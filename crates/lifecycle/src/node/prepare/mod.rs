@@ -15,7 +15,6 @@ mod kept;
 mod needed_packages;
 mod network;
 mod obstacles;
-mod package_lock;
 pub(in crate::node) mod parameters;
 mod plan;
 pub mod registries;

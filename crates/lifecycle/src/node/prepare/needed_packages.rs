@@ -7,7 +7,7 @@ use std::path::Path;
 use host::packages::PackageManager;
 use host::{HostError, Observe};
 
-use crate::node::packages::{DPKG, field, paragraphs};
+use kubeadm::observed::packages::{DPKG, field, paragraphs};
 
 /// A package and its dependencies.
 struct Package<'a> {

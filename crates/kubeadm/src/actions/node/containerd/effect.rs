@@ -11,7 +11,7 @@ use crate::observed::service::Service;
 
 const PROGRAM: &str = "containerd";
 /// Shims that containerd 2 lacks, and for which no driver is set.
-const OLD_SHIMS: [&str; 2] = ["io.containerd.runc.v1", "io.containerd.runtime.v1.linux"];
+pub(super) const OLD_SHIMS: [&str; 2] = ["io.containerd.runc.v1", "io.containerd.runtime.v1.linux"];
 
 /// Fails if containerd, started with this file, would not serve a kubelet, or not with the systemd driver that it
 /// `needs_systemd`. Passes if containerd cannot be asked.
@@ -47,7 +47,7 @@ pub fn check(host: &dyn Observe, config: &Path, needs_systemd: bool) -> Result<(
 }
 
 /// What is wrong with the merged settings, and what to do.
-fn fault(settings: &DocumentMut, needs_systemd: bool) -> Option<(String, String)> {
+pub(super) fn fault(settings: &DocumentMut, needs_systemd: bool) -> Option<(String, String)> {
     let plugin = plugin(settings).ok()?;
     let mut disabled = settings
         .get("disabled_plugins")

@@ -2,6 +2,7 @@
 
 use host::windows::{Service, ServiceState};
 
+use super::super::Programs;
 use super::*;
 use crate::actions::act::Act;
 use crate::actions::bundled::Pin;
@@ -41,12 +42,15 @@ fn node(old: &[&str], runtime: &str) -> FakeHost {
 
 /// What the optional steps of an upgrade do, in order.
 fn planned(machine: FakeHost) -> Vec<String> {
-    let care =
-        Care { drain: Some((Losses::default(), TIMEOUT)), bundle: Some((BUNDLE.into(), Pin::Unpinned)) };
+    let care = Care {
+        drain: Some((Losses::default(), TIMEOUT)),
+        bundle: Some((BUNDLE.into(), Pin::Unpinned)),
+        packages: false,
+    };
     let testbed = Testbed::new(machine);
     let (around, _) = testbed.run(async |context| {
         let package = care.open(context, "v1.37.0").unwrap();
-        plan(context, &care, package.as_ref(), TIMEOUT, None, None).await.unwrap()
+        plan(context, care.drain, package.as_ref().map(Programs::Bundle), TIMEOUT, None, None).await.unwrap()
     });
     let in_words = |change: &Change| {
         let touch = match change {

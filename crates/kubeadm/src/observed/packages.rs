@@ -2,26 +2,37 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use cluster::api::version::KubernetesVersion;
 use host::packages::PackageManager;
 use host::service::Query;
 use host::{HostError, Observe};
 
+use super::service::Service;
+
 /// The packages that must be upgraded with the cluster, not with the system.
-pub(super) const KUBERNETES: [&str; 3] = ["kubelet", "kubeadm", "kubectl"];
+pub const KUBERNETES: [&str; 3] = ["kubelet", "kubeadm", "kubectl"];
+/// The packages that dnf excludes from upgrades of the system, as the Kubernetes documentation lists them.
+pub const EXCLUDED: &str = "kubelet kubeadm kubectl cri-tools kubernetes-cni";
+/// Where the package installs the kubelet.
+pub const KUBELET_PROGRAM: &str = "/usr/bin/kubelet";
+/// Ends the name under which dpkg keeps a package's program while a bundle's has its place.
+pub const DIVERTED_SUFFIX: &str = ".packaged";
 
 /// The dpkg package database.
-pub(super) const DPKG: &str = "/var/lib/dpkg/status";
+pub const DPKG: &str = "/var/lib/dpkg/status";
 /// The file in which apt marks packages that were installed only as dependencies.
 const AUTOMATIC: &str = "/var/lib/apt/extended_states";
 /// The places where dnf, yum and zypper can exclude packages from upgrades.
 const REPOSITORIES: [&str; 2] = ["/etc/yum.repos.d", "/etc/zypp/repos.d"];
-const EXCLUDING: [&str; 4] =
-    ["/etc/dnf/dnf.conf", "/etc/yum.conf", "/etc/dnf/plugins/versionlock.list", "/etc/zypp/locks"];
+const EXCLUDING: [&str; 4] = ["/etc/dnf/dnf.conf", "/etc/yum.conf", VERSION_LOCKS, "/etc/zypp/locks"];
+const VERSION_LOCKS: &str = "/etc/dnf/plugins/versionlock.list";
+const DIVERSIONS: &str = "/var/lib/dpkg/diversions";
 
+/// A package on this host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Installed {
+pub struct Installed {
     pub name: String,
     pub version: String,
     /// The installation has finished.
@@ -30,12 +41,12 @@ pub(super) struct Installed {
     pub is_held: bool,
 }
 
-/// Returns the installed Kubernetes packages.
-pub(super) fn kubernetes(host: &dyn Observe) -> Result<Vec<Installed>, HostError> {
+/// Returns the installed Kubernetes packages, including partly installed ones.
+pub fn kubernetes(host: &dyn Observe) -> Result<Vec<Installed>, HostError> {
     let mut found = match host.read(Path::new(DPKG))? {
         Some(status) => {
             let status = String::from_utf8_lossy(&status);
-            let is_meant = |it: &Installed| it.is_complete && KUBERNETES.contains(&it.name.as_str());
+            let is_meant = |it: &Installed| KUBERNETES.contains(&it.name.as_str());
             of_dpkg(&status).filter(is_meant).collect()
         }
         None => Vec::new(),
@@ -56,26 +67,76 @@ pub(super) fn kubernetes(host: &dyn Observe) -> Result<Vec<Installed>, HostError
     Ok(found)
 }
 
+/// The package manager that has installed the kubelet of this host; `None` if its service starts another program.
+pub fn kubelet_manager(host: &dyn Observe) -> Result<Option<PackageManager>, HostError> {
+    if kubernetes(host)?.iter().all(|package| package.name != "kubelet") {
+        return Ok(None);
+    }
+    let started =
+        Service::observe(host, "kubelet").and_then(|service| service.program("kubelet").map(Path::to_owned));
+    if let Some(program) = started
+        && host.canonical(&program)? != host.canonical(Path::new(KUBELET_PROGRAM))?
+    {
+        return Ok(None);
+    }
+    let status = String::from_utf8_lossy(&host.read(Path::new(DPKG))?.unwrap_or_default()).into_owned();
+    if paragraphs(&status).any(|(name, _)| name == "kubelet") {
+        return Ok(Some(PackageManager::Apt));
+    }
+    Ok(PackageManager::found(host).into_iter().find(|manager| *manager != PackageManager::Apt))
+}
+
+/// The Kubernetes version in the version of a package, such as `1.37.2-1.1` or `1.38.0~rc.0`.
+pub fn kubernetes_version(package_version: &str) -> Option<KubernetesVersion> {
+    let without_epoch = package_version.split_once(':').map_or(package_version, |(_, rest)| rest);
+    format!("v{}", without_epoch.split('-').next()?.replace('~', "-")).parse().ok()
+}
+
+/// The files of the Kubernetes packages and their CNI plugins, if dpkg has installed them.
+pub fn files_of_dpkg(host: &dyn Observe) -> Result<BTreeSet<PathBuf>, HostError> {
+    let mut files = BTreeSet::new();
+    for name in EXCLUDED.split(' ') {
+        let list = host.read(Path::new(&format!("/var/lib/dpkg/info/{name}.list")))?.unwrap_or_default();
+        files.extend(String::from_utf8_lossy(&list).lines().map(PathBuf::from));
+    }
+    Ok(files)
+}
+
+/// The files of packages in whose place Kubewright has installed a bundle's.
+pub fn diverted(host: &dyn Observe) -> Result<Vec<PathBuf>, HostError> {
+    let text = String::from_utf8_lossy(&host.read(Path::new(DIVERSIONS))?.unwrap_or_default()).into_owned();
+    // Each diversion has three lines: the file, its other place, and the package that has made it, or `:` for none.
+    let own = |lines: &[&str]| match lines {
+        [path, aside, ":"] if aside.strip_suffix(DIVERTED_SUFFIX) == Some(path) => Some(path.into()),
+        _ => None,
+    };
+    Ok(text.lines().collect::<Vec<_>>().chunks(3).filter_map(own).collect())
+}
+
+/// The Kubernetes packages that dnf's plugin versionlock holds.
+pub fn version_locked(host: &dyn Observe) -> Result<Vec<String>, HostError> {
+    let locks = host.read(Path::new(VERSION_LOCKS))?.unwrap_or_default();
+    let names: BTreeSet<String> = String::from_utf8_lossy(&locks).lines().flat_map(excluded).collect();
+    Ok(names.into_iter().collect())
+}
+
 /// rpm lists every trusted key as a package of this name. Only the versions differ.
 const KEY: &str = "gpg-pubkey";
 
 /// Returns the names of all packages, including partly installed ones.
-pub(super) fn all(host: &dyn Observe, manager: PackageManager) -> Result<BTreeSet<String>, HostError> {
+pub fn all(host: &dyn Observe, manager: PackageManager) -> Result<BTreeSet<String>, HostError> {
     Ok(list(host, manager)?.into_iter().map(|package| package.name).collect())
 }
 
 /// Returns the names of the fully installed packages.
-pub(super) fn complete(host: &dyn Observe, manager: PackageManager) -> Result<BTreeSet<String>, HostError> {
+pub fn complete(host: &dyn Observe, manager: PackageManager) -> Result<BTreeSet<String>, HostError> {
     let complete = list(host, manager)?.into_iter().filter(|package| package.is_complete);
     Ok(complete.map(|package| package.name).collect())
 }
 
 /// Returns the packages that were installed only as dependencies, or `None` if the manager is not apt. Installing such
 /// a package explicitly removes it from this list.
-pub(super) fn automatic(
-    host: &dyn Observe,
-    manager: PackageManager,
-) -> Result<Option<BTreeSet<String>>, HostError> {
+pub fn automatic(host: &dyn Observe, manager: PackageManager) -> Result<Option<BTreeSet<String>>, HostError> {
     if manager != PackageManager::Apt {
         return Ok(None);
     }
@@ -132,7 +193,7 @@ fn of_dpkg(status: &str) -> impl Iterator<Item = Installed> {
 }
 
 /// Returns the name and the dpkg status paragraph of each package that is present.
-pub(super) fn paragraphs(status: &str) -> impl Iterator<Item = (&str, &str)> {
+pub fn paragraphs(status: &str) -> impl Iterator<Item = (&str, &str)> {
     status.split("\n\n").filter_map(|paragraph| {
         let state = field(paragraph, "Status")?.rsplit(' ').next()?;
         let is_there = !["not-installed", "config-files"].contains(&state);
@@ -141,7 +202,7 @@ pub(super) fn paragraphs(status: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// Returns the value of a field in a dpkg paragraph.
-pub(super) fn field<'a>(paragraph: &'a str, name: &str) -> Option<&'a str> {
+pub fn field<'a>(paragraph: &'a str, name: &str) -> Option<&'a str> {
     paragraph.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
 }
 
@@ -187,9 +248,8 @@ fn matches(pattern: &str, name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use kubeadm::testbed::fake_host::{FakeHost, output};
-
     use super::*;
+    use crate::testbed::fake_host::{FakeHost, output};
 
     fn found(host: &FakeHost) -> Vec<(String, bool)> {
         kubernetes(host)

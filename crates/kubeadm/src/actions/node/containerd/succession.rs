@@ -1,0 +1,211 @@
+//! Compares what two releases of containerd make of the same configuration, before one replaces the other.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use cri::CgroupDriver;
+use host::service::Query;
+use host::{HostError, Observe};
+use toml_edit::{DocumentMut, Item};
+
+use super::effect::{OLD_SHIMS, fault};
+use super::{DEFAULT, IMAGES, OLD_PLUGIN, SETTING, Unfit, parse, plugin};
+
+const REGISTRY_DIRECTORY: &str = "the directory of registries";
+const MIRRORS: &str = "the mirrors of ";
+const SNAPSHOTTER: &str = "the snapshotter";
+
+/// What the next containerd will use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NextSettings {
+    /// The image of Pod sandboxes. If the configuration names none, each release has its own.
+    pub sandbox_image: Option<String>,
+    /// The cgroup driver of the default runtime.
+    pub driver: CgroupDriver,
+}
+
+/// Lets both programs read the configuration. The inner error says what would not work as before with `next`.
+pub fn compare(
+    host: &dyn Observe,
+    [present, next]: [&Path; 2],
+    config: Option<&Path>,
+) -> Result<Result<NextSettings, Unfit>, HostError> {
+    let dump = |program| host.query(Query::ContainerdSettings { program, config });
+    let answers = [("the installed", dump(present)?), ("the other", dump(next)?)];
+    if let Some((which, answer)) = answers.iter().find(|(_, answer)| !answer.success) {
+        let said = answer.stderr.lines().next_back().unwrap_or(&answer.status);
+        let reason = format!("{which} containerd does not accept the configuration: {said}");
+        return Ok(Err(Unfit::Effect { reason, help: "correct that setting".into() }));
+    }
+    let [before, after] = answers.map(|(_, answer)| parse(&answer.stdout));
+    Ok(before.and_then(|before| compare_settings(&before, &after?)))
+}
+
+fn compare_settings(before: &DocumentMut, after: &DocumentMut) -> Result<NextSettings, Unfit> {
+    let refuse = |reason: String, help: &str| Err(Unfit::Effect { reason, help: help.into() });
+    let (had, has) = (Settings::of(before)?, Settings::of(after)?);
+    let (kept, next) = (had.summary(), has.summary());
+    let is_removed = |(name, value): &(&String, &String)| {
+        OLD_SHIMS.contains(&value.as_str()) || (*name == SNAPSHOTTER && *value == "aufs")
+    };
+    if let Some((name, value)) = next.iter().find(is_removed).filter(|_| has.is_split) {
+        let help = "use io.containerd.runc.v2 for all runtimes, and overlayfs as the snapshotter";
+        return refuse(format!("{name} is {value}, which containerd 2 lacks"), help);
+    }
+    if let Some((reason, help)) = fault(after, false) {
+        return refuse(reason, &help);
+    }
+    if let Some((name, value)) = kept.iter().find(|(name, value)| next.get(*name) != Some(value)) {
+        let other = next.get(name).map_or("not be set".into(), |other| format!("be {other}"));
+        let help = "write this setting into the configuration in a form that both releases read";
+        return refuse(format!("{name} would {other} instead of {value}"), help);
+    }
+    if next.contains_key(REGISTRY_DIRECTORY) && next.keys().any(|name| name.starts_with(MIRRORS)) {
+        let help =
+            "move the mirrors into that directory, as `kubewright node prepare --registries` writes them";
+        return refuse(
+            "the configuration has mirrors, and containerd would also read a directory of registries".into(),
+            help,
+        );
+    }
+    let default =
+        has.runtime(&["containerd", "default_runtime_name"]).and_then(Item::as_str).unwrap_or(DEFAULT);
+    let has_systemd =
+        has.runtime(&["containerd", "runtimes", default, "options", SETTING]).and_then(Item::as_bool);
+    Ok(NextSettings {
+        sandbox_image: has
+            .images(&["pinned_images", "sandbox"])
+            .or(has.images(&["sandbox_image"]))
+            .and_then(text),
+        driver: if has_systemd == Some(true) { CgroupDriver::Systemd } else { CgroupDriver::Cgroupfs },
+    })
+}
+
+/// The merged settings that `containerd config dump` prints.
+struct Settings<'a> {
+    document: &'a DocumentMut,
+    runtime_plugin: &'static str,
+    /// Whether images have a plugin of their own, as from containerd 2 on.
+    is_split: bool,
+}
+
+impl<'a> Settings<'a> {
+    fn of(document: &'a DocumentMut) -> Result<Self, Unfit> {
+        let runtime_plugin = plugin(document)?;
+        Ok(Self { document, runtime_plugin, is_split: runtime_plugin != OLD_PLUGIN })
+    }
+
+    fn runtime(&self, path: &[&str]) -> Option<&'a Item> {
+        self.at(self.runtime_plugin, path)
+    }
+
+    fn images(&self, path: &[&str]) -> Option<&'a Item> {
+        self.at(if self.is_split { IMAGES } else { OLD_PLUGIN }, path)
+    }
+
+    fn at(&self, plugin: &str, path: &[&str]) -> Option<&'a Item> {
+        path.iter().try_fold(self.document.get("plugins")?.get(plugin)?, |item, name| item.get(name))
+    }
+
+    /// The settings that Pods and pulls depend on, by a name for messages. Credentials and mirrors are only counted, because
+    /// they can contain passwords.
+    fn summary(&self) -> BTreeMap<String, String> {
+        let snapshotter = self.images(&["snapshotter"]).or(self.runtime(&["containerd", "snapshotter"]));
+        let first_directory = |item: &Item| Some(item.as_array()?.get(0)?.as_str()?.to_owned());
+        let plugins = self.runtime(&["cni", "bin_dir"]).and_then(text);
+        let mut found: Vec<(String, Option<String>)> = vec![
+            ("the directory of images".into(), self.document.get("root").and_then(text)),
+            (SNAPSHOTTER.into(), snapshotter.and_then(text)),
+            (
+                "the default runtime".into(),
+                self.runtime(&["containerd", "default_runtime_name"]).and_then(text),
+            ),
+            (
+                "the directory of CNI plugins".into(),
+                plugins.or_else(|| first_directory(self.runtime(&["cni", "bin_dirs"])?)),
+            ),
+            ("the directory of CNI settings".into(), self.runtime(&["cni", "conf_dir"]).and_then(text)),
+            (REGISTRY_DIRECTORY.into(), self.images(&["registry", "config_path"]).and_then(text)),
+        ];
+        for (name, runtime) in entries(self.runtime(&["containerd", "runtimes"])) {
+            let option = |key| runtime.get("options")?.get(key);
+            let has_systemd = option(SETTING).and_then(Item::as_bool).filter(|it| *it);
+            found.extend([
+                (format!("the type of the runtime {name}"), runtime.get("runtime_type").and_then(text)),
+                (format!("the program of the runtime {name}"), option("BinaryName").and_then(text)),
+                (format!("{SETTING} of the runtime {name}"), has_systemd.map(|it| it.to_string())),
+            ]);
+        }
+        for (name, mirror) in entries(self.images(&["registry", "mirrors"])) {
+            let count = mirror.get("endpoint").and_then(Item::as_array).map(toml_edit::Array::len);
+            found.push((format!("{MIRRORS}{name}"), count.map(|count| format!("a list of {count}"))));
+        }
+        for (name, registry) in entries(self.images(&["registry", "configs"])) {
+            let parts =
+                entries(Some(registry)).map(|(part, _)| format!("the section {part} of the registry {name}"));
+            found.extend(parts.map(|part| (part, Some("present".into()))));
+        }
+        found.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    }
+}
+
+fn entries(table: Option<&Item>) -> impl Iterator<Item = (&str, &Item)> {
+    table.and_then(Item::as_table_like).into_iter().flat_map(|table| table.iter())
+}
+
+/// A string that is not empty.
+fn text(item: &Item) -> Option<String> {
+    item.as_str().filter(|text| !text.is_empty()).map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BEFORE: &str = "version = 2\n[plugins.'io.containerd.grpc.v1.cri']\ncni.bin_dir = '/opt/cni/bin'\n\
+        registry.mirrors.'docker.io'.endpoint = ['https://me:secret@m']\ncontainerd.snapshotter = 'overlayfs'\n\
+        containerd.runtimes.runc = { runtime_type = 'io.containerd.runc.v2', options.SystemdCgroup = true }\n\
+        containerd.runtimes.gpu = { runtime_type = 'io.containerd.runc.v2', options.BinaryName = '/gpu' }\n";
+    const AFTER: &str = "version = 3\n[plugins.'io.containerd.cri.v1.images']\nsnapshotter = 'overlayfs'\n\
+        pinned_images.sandbox = 'pause:3.10'\nregistry.mirrors.'docker.io'.endpoint = ['https://me:secret@m']\n\
+        [plugins.'io.containerd.cri.v1.runtime']\ncni = { bin_dir = '', bin_dirs = ['/opt/cni/bin'] }\n\
+        containerd.runtimes.runc = { runtime_type = 'io.containerd.runc.v2', options.SystemdCgroup = true }\n\
+        containerd.runtimes.gpu = { runtime_type = 'io.containerd.runc.v2', options.BinaryName = '/gpu' }\n";
+
+    #[test]
+    fn what_the_next_release_would_lose_is_named() {
+        let compared = |from: &str, to: &str| {
+            compare_settings(&parse(BEFORE).unwrap(), &parse(&AFTER.replace(from, to)).unwrap())
+        };
+        let expected =
+            NextSettings { sandbox_image: Some("pause:3.10".into()), driver: CgroupDriver::Systemd };
+        assert_eq!(compared("?", ""), Ok(expected));
+        for (from, to, expected) in [
+            (
+                "registry.mirrors",
+                "registry.others",
+                "the mirrors of docker.io would not be set instead of a list of 1",
+            ),
+            (
+                "runtimes.gpu",
+                "runtimes.other",
+                "the program of the runtime gpu would not be set instead of /gpu",
+            ),
+            (
+                "['/opt/cni/bin']",
+                "['/usr/lib/cni']",
+                "CNI plugins would be /usr/lib/cni instead of /opt/cni/bin",
+            ),
+            ("Cgroup = true", "Cgroup = false", "SystemdCgroup of the runtime runc would not be set"),
+            (
+                "v2', options.Binary",
+                "v1', options.Binary",
+                "is io.containerd.runc.v1, which containerd 2 lacks",
+            ),
+            ("pinned_images", "registry.config_path = '/d'\npinned_images", "would also read a directory"),
+        ] {
+            let refused = compared(from, to).unwrap_err().to_string();
+            assert!(refused.contains(expected) && !refused.contains("secret"), "{refused}");
+        }
+    }
+}

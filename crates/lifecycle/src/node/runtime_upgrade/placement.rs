@@ -1,0 +1,153 @@
+//! Decides where a new containerd goes. It replaces one that was unpacked from an archive. The files of a package or of a
+//! read-only system stay, and a copy of their unit starts the new program.
+
+use std::path::{Path, PathBuf};
+
+use host::Observe;
+use host::commands::DEFAULT_SEARCH_PATH;
+use kubeadm::actions::bundled::layout::{APART, search_path};
+use kubeadm::actions::unit;
+use kubeadm::observed::containerd::NAME;
+use kubeadm::observed::service::Service;
+
+use super::RuntimeError;
+use super::switch::WantedFile;
+
+/// The directories whose programs belong to the distribution.
+const OF_DISTRIBUTION: [&str; 4] = ["/usr/bin", "/usr/sbin", "/bin", "/sbin"];
+const LOCAL: &str = "/usr/local/bin";
+
+/// The places of the new programs.
+pub(super) struct Placement {
+    /// The directory of containerd, its shim and `ctr`.
+    pub directory: PathBuf,
+    /// The runc that containerd finds now.
+    pub present_runc: Option<PathBuf>,
+    /// The place of a new runc.
+    pub runc: PathBuf,
+    /// The units and drop-ins that make the service start the new program.
+    pub units: Vec<WantedFile>,
+}
+
+impl Placement {
+    /// `program` is the containerd that the service starts now.
+    pub fn choose(host: &dyn Observe, service: &Service, program: &Path) -> Result<Self, RuntimeError> {
+        let is_free = |file: &Path| {
+            let directory = file.parent().unwrap_or(file);
+            Ok::<_, RuntimeError>(
+                !OF_DISTRIBUTION.iter().any(|it| directory == Path::new(it))
+                    && !host.is_read_only(directory)?,
+            )
+        };
+        let search = service.environment.get("PATH").map_or(DEFAULT_SEARCH_PATH, String::as_str);
+        let found =
+            |name: &str| search.split(':').map(|it| Path::new(it).join(name)).find(|it| host.exists(it));
+        let present_runc = found("runc");
+        let (directory, units) = if is_free(program)? {
+            (program.parent().unwrap_or(program).to_owned(), Vec::new())
+        } else {
+            let directory =
+                Path::new(if host.is_read_only(Path::new("/usr/local"))? { APART } else { LOCAL });
+            (directory.to_owned(), units(host, service, program, directory)?)
+        };
+        let runc = match &present_runc {
+            Some(path) if is_free(path)? => path.clone(),
+            _ => directory.join("runc"),
+        };
+        Ok(Self { directory, present_runc, runc, units })
+    }
+}
+
+/// Copies of the unit, and of each drop-in that names the program, which start containerd from `directory`. All other
+/// settings stay, also if the package changes or is removed.
+fn units(
+    host: &dyn Observe,
+    service: &Service,
+    program: &Path,
+    directory: &Path,
+) -> Result<Vec<WantedFile>, RuntimeError> {
+    let (former, new) = (program.display().to_string(), directory.join(NAME).display().to_string());
+    let mut wanted = Vec::new();
+    let mut is_redirected = false;
+    for path in [&service.unit].into_iter().chain(&service.drop_ins) {
+        let text = String::from_utf8_lossy(&host.read(path)?.unwrap_or_default()).into_owned();
+        let line = |line: &str| {
+            if line.trim_start().starts_with("ExecStart") {
+                line.replacen(&former, &new, 1)
+            } else {
+                line.into()
+            }
+        };
+        let mut edited: String = text.split_inclusive('\n').map(line).collect();
+        is_redirected |= edited != text;
+        let place = if *path == service.unit {
+            // containerd finds its shim and runc by its search path.
+            if directory != Path::new(LOCAL) {
+                edited =
+                    edited.replacen("[Service]\n", &format!("[Service]\n{}\n", search_path(directory)), 1);
+            }
+            format!("{NAME}.service").into()
+        } else if edited != text {
+            Path::new(&format!("{NAME}.service.d")).join(path.file_name().unwrap_or_default())
+        } else {
+            continue;
+        };
+        let mode = host.info(path)?.map_or(0o644, |info| info.mode & 0o666);
+        wanted.push((Path::new(unit::DIRECTORY).join::<PathBuf>(place), Some((mode, edited.into_bytes()))));
+    }
+    if !is_redirected {
+        let reason = format!("no line ExecStart of {} names {former}", service.unit.display());
+        return Err(RuntimeError::refused(
+            reason,
+            "upgrade containerd with the installer that has written this unit",
+        ));
+    }
+    Ok(wanted)
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::fake_host::FakeHost;
+
+    use super::*;
+
+    fn placed(program: &str, runc: &str) -> (String, String, Vec<(String, String)>) {
+        let mut host = FakeHost::ready();
+        let drop_ins = ["/run/d/a.conf", "/run/d/b.conf"];
+        let unit = "/lib/systemd/system/containerd.service";
+        host.file(runc, "")
+            .file(unit, format!("[Service]\nExecStart={program}\nLimitNOFILE=7\n"))
+            .file(drop_ins[0], "[Service]\nEnvironment=A=b\n")
+            .file(drop_ins[1], format!("[Service]\nExecStart=\nExecStart={program} -l debug\n"));
+        let service =
+            Service { unit: unit.into(), drop_ins: drop_ins.map(Into::into).into(), ..Service::default() };
+        let found = Placement::choose(&host, &service, Path::new(program)).unwrap();
+        let text = |(path, file): WantedFile| {
+            (path.display().to_string(), String::from_utf8(file.unwrap().1).unwrap())
+        };
+        (
+            found.directory.display().to_string(),
+            found.runc.display().to_string(),
+            found.units.into_iter().map(text).collect(),
+        )
+    }
+
+    #[test]
+    fn the_files_of_a_package_stay_and_others_are_replaced() {
+        let (directory, runc, units) = placed("/usr/bin/containerd", "/usr/sbin/runc");
+        assert_eq!((directory.as_str(), runc.as_str()), (LOCAL, "/usr/local/bin/runc"));
+        let expected = [
+            (
+                "/etc/systemd/system/containerd.service",
+                "[Service]\nExecStart=/usr/local/bin/containerd\nLimitNOFILE=7\n",
+            ),
+            (
+                "/etc/systemd/system/containerd.service.d/b.conf",
+                "[Service]\nExecStart=\nExecStart=/usr/local/bin/containerd -l debug\n",
+            ),
+        ];
+        assert_eq!(units, expected.map(|(path, text)| (path.to_owned(), text.to_owned())));
+        let unpacked = placed("/usr/local/bin/containerd", "/usr/local/sbin/runc");
+        assert_eq!(unpacked, (LOCAL.into(), "/usr/local/sbin/runc".into(), Vec::new()));
+    }
+}

@@ -1,0 +1,219 @@
+//! The files that a change of containerd replaces, with their new and their former content. They are saved before the node
+//! stops, so that a service can finish or undo the change without its source.
+
+use std::path::{Path, PathBuf};
+
+use host::files::FileSpec;
+use host::{HostError, KeepTop};
+use kubeadm::Context;
+use kubeadm::actions::bundled::{doing, write_file};
+use serde::{Deserialize, Serialize};
+
+use super::RuntimeError;
+use crate::node::NodeError;
+
+const NOTE: &str = "switch.json";
+
+/// A directory below the state directory that holds a [`Switch`].
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Slot {
+    /// The change that is being made.
+    Pending,
+    /// The last upgrade, which a rollback undoes.
+    Previous,
+}
+
+/// One of the two states between which a [`Switch`] leads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Side {
+    Former,
+    New,
+}
+
+/// What a path is to hold: a mode and a content, or no file.
+pub(super) type WantedFile = (PathBuf, Option<(u32, Vec<u8>)>);
+
+/// A change from one containerd to another.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Switch {
+    pub from: String,
+    pub to: String,
+    /// The program of the service before the change.
+    pub former_program: PathBuf,
+    /// The side that the host must reach. It becomes [`Side::Former`] if the node does not work with the new one.
+    pub goal: Side,
+    /// Whether the change undoes the previous one.
+    pub is_rollback: bool,
+    /// Whether a container ran on the drained node, so that one must run afterwards.
+    pub had_containers: bool,
+    pub files: Vec<SwitchedFile>,
+}
+
+/// A file of a [`Switch`]. A side on which it does not exist has no mode.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct SwitchedFile {
+    pub path: PathBuf,
+    former_mode: Option<u32>,
+    new_mode: Option<u32>,
+}
+
+impl Slot {
+    fn directory(self, context: Context<'_>) -> PathBuf {
+        context.state_directory.join(match self {
+            Self::Pending => "runtime-pending",
+            Self::Previous => "runtime-previous",
+        })
+    }
+
+    fn copy(self, context: Context<'_>, side: Side, index: usize) -> PathBuf {
+        self.directory(context).join(if side == Side::New { "new" } else { "former" }).join(index.to_string())
+    }
+
+    pub fn load(self, context: Context<'_>) -> Result<Option<Switch>, RuntimeError> {
+        let path = self.directory(context).join(NOTE);
+        let Some(text) = context.host.read(&path)? else { return Ok(None) };
+        Ok(serde_json::from_slice(&text).map_err(|e| NodeError::Notes { path, reason: e.to_string() })?)
+    }
+
+    pub fn clear(self, context: Context<'_>) -> Result<(), HostError> {
+        // Without its note, a directory that is removed only in part is not used.
+        context.host.remove_file(&self.directory(context).join(NOTE))?;
+        context.host.remove_tree(&self.directory(context), KeepTop::Remove)
+    }
+}
+
+impl Switch {
+    /// Saves the wanted files and those that they replace as the pending change. Files that stay as they are are left out.
+    pub fn stage(context: Context<'_>, wanted: &[WantedFile]) -> Result<Vec<SwitchedFile>, HostError> {
+        let (host, mut files) = (context.host, Vec::new());
+        Slot::Pending.clear(context)?;
+        for (path, new) in wanted {
+            let former = host.info(path)?.map(|info| info.mode).zip(host.read(path)?);
+            if former.as_ref().map(|(_, content)| content) == new.as_ref().map(|(_, content)| content) {
+                continue;
+            }
+            for (side, file) in [(Side::Former, &former), (Side::New, new)] {
+                let (copy, Some((mode, content))) = (Slot::Pending.copy(context, side, files.len()), file)
+                else {
+                    continue;
+                };
+                host.create_directories(copy.parent().unwrap_or(&copy), 0o700)?;
+                host.write_file(&FileSpec::new(&copy, *mode, content))?;
+            }
+            let mode = |file: &Option<(u32, Vec<u8>)>| file.as_ref().map(|(mode, _)| *mode);
+            files.push(SwitchedFile { path: path.clone(), former_mode: mode(&former), new_mode: mode(new) });
+        }
+        Ok(files)
+    }
+
+    /// Where the program that will be at `path` can be run before the change.
+    pub fn staged(context: Context<'_>, files: &[SwitchedFile], path: &Path) -> PathBuf {
+        let index = files.iter().position(|file| file.path == path);
+        index.map_or_else(|| path.into(), |index| Slot::Pending.copy(context, Side::New, index))
+    }
+
+    /// Saves the note of the pending change.
+    pub fn save(&self, context: Context<'_>) -> Result<(), HostError> {
+        let text = serde_json::to_vec(self).unwrap_or_default();
+        context.host.write_file(&FileSpec::new(&Slot::Pending.directory(context).join(NOTE), 0o600, &text))
+    }
+
+    /// The version of containerd on a side.
+    pub fn version(&self, side: Side) -> &str {
+        if side == Side::New { &self.to } else { &self.from }
+    }
+
+    /// The files of a side, from the copies in a slot.
+    pub fn files(&self, context: Context<'_>, slot: Slot, side: Side) -> Result<Vec<WantedFile>, HostError> {
+        let load = |(index, file): (usize, &SwitchedFile)| {
+            let (copy, mode) = (
+                slot.copy(context, side, index),
+                if side == Side::New { file.new_mode } else { file.former_mode },
+            );
+            let missing = || HostError::file("read", &copy, std::io::ErrorKind::NotFound);
+            let content = mode.map(|_| context.host.read(&copy)?.ok_or_else(missing)).transpose()?;
+            Ok((file.path.clone(), mode.zip(content)))
+        };
+        self.files.iter().enumerate().map(load).collect()
+    }
+
+    /// The files of a side that the host does not have yet.
+    pub fn missing(&self, context: Context<'_>, side: Side) -> Result<Vec<WantedFile>, HostError> {
+        let mut missing = Vec::new();
+        for (path, wanted) in self.files(context, Slot::Pending, side)? {
+            if context.host.read(&path)?.as_ref() != wanted.as_ref().map(|(_, content)| content) {
+                missing.push((path, wanted));
+            }
+        }
+        Ok(missing)
+    }
+
+    /// Gives the host the files of a side.
+    pub fn install(&self, context: Context<'_>, side: Side) -> Result<(), RuntimeError> {
+        for (path, wanted) in self.missing(context, side)? {
+            context.tell(doing(&format!(
+                "{} {}",
+                if wanted.is_some() { "write" } else { "remove" },
+                path.display()
+            )));
+            match wanted {
+                Some((mode, content)) => write_file(context.host, &path, mode, &content)?,
+                None => drop(context.host.remove_file(&path)?),
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the pending change. An upgrade that has succeeded becomes the way back.
+    pub fn conclude(&self, context: Context<'_>) -> Result<(), HostError> {
+        if self.goal == Side::New {
+            Slot::Previous.clear(context)?;
+        }
+        if self.goal == Side::Former || self.is_rollback {
+            return Slot::Pending.clear(context);
+        }
+        let previous = Slot::Previous.directory(context);
+        context.host.rename(&Slot::Pending.directory(context), &previous)?;
+        context.host.remove_tree(&previous.join("new"), KeepTop::Remove)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::fake_host::FakeHost;
+    use kubeadm::testbed::{Testbed, stored};
+
+    use super::*;
+
+    #[test]
+    fn a_note_of_version_1_opens() {
+        let mut machine = FakeHost::ready();
+        machine.file("/var/lib/kubewright/runtime-previous/switch.json", stored("runtime/switch.json"));
+        let switch =
+            Testbed::new(machine).run(async |context| Slot::Previous.load(context)).0.unwrap().unwrap();
+        assert_eq!((switch.from.as_str(), switch.to.as_str(), switch.goal), ("1.6.20", "2.3.9", Side::New));
+        assert_eq!((switch.files.len(), switch.former_program), (5, "/usr/bin/containerd".into()));
+    }
+
+    #[test]
+    fn the_way_back_restores_replaced_files_and_removes_added_ones() {
+        let mut machine = FakeHost::ready();
+        machine.file("/bin/replaced", "old").file("/bin/same", "new");
+        let wanted = ["/bin/replaced", "/bin/same", "/bin/added"]
+            .map(|path| (path.into(), Some((0o755, b"new".to_vec()))));
+        Testbed::new(machine).run(async |context| {
+            let contents =
+                || wanted.each_ref().map(|(path, _): &WantedFile| context.host.read(path).unwrap());
+            let (before, files) = (contents(), Switch::stage(context, &wanted).unwrap());
+            let switch = Switch { files, ..serde_json::from_slice(&stored("runtime/switch.json")).unwrap() };
+            assert_eq!((switch.files.len(), contents()), (2, before.clone()));
+            switch.install(context, Side::New).unwrap();
+            assert!(contents().iter().all(|content| content.as_deref() == Some(b"new")));
+            switch.install(context, Side::Former).unwrap();
+            assert_eq!(contents(), before);
+        });
+    }
+}
