@@ -12,7 +12,7 @@ use cluster::kube::lease;
 use host::failed_reads::AfterFailedRead;
 use host::{Diagnostic, Explain, Host, HostError, Lock};
 use kubeadm::actions::node::drain::Losses;
-use kubeadm::actions::unit;
+use kubeadm::actions::{packages, unit};
 use kubeadm::situation::{Situation, Summary};
 use kubeadm::{Context, Event, Reporter};
 use lifecycle::endpoint::kubeconfig_for_others;
@@ -274,6 +274,9 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         Question::ForgetLost { lost, living, is_rewound } => serde_json::to_value(
             forget_lost(context, &lost, &living, is_rewound).await.map_err(|e| refuse(&e))?,
         ),
+        Question::NewestPackage { minor } => {
+            Ok(format!("v{}", packages::newest_offered(context, minor).map_err(|e| refuse(&e))?).into())
+        }
         Question::PatchProspect(order) => {
             serde_json::to_value(patch::look(context, &order).await.map_err(|e| refuse(&e))?)
         }

@@ -10,15 +10,14 @@ use kubeadm::observed::shutdown_delay;
 use lifecycle::endpoint::proxy::PORT;
 use lifecycle::endpoint::proxy::shutdown_delay_for;
 use lifecycle::node::facts::HostFacts;
-use lifecycle::node::own_settings::{BundleContents, Phase, Received};
+use lifecycle::node::own_settings::Phase;
 use lifecycle::node::reach::{Port, Protocol, Reach, Target};
 use lifecycle::node::shared_settings::SettingChanges;
 use serde_json::{Value, json};
 
 use crate::FleetError;
 use crate::agent::Question;
-use crate::changes::receive;
-use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection, Upload};
+use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection};
 use crate::file::endpoint::is_same_address;
 use crate::file::{Endpoint, HostSpec, Role, add_argument};
 use crate::hosts::Fleet;
@@ -34,19 +33,6 @@ const ELECTIONS: usize = 3;
 pub(crate) const UNUSED_TOKEN: &str = "1s";
 /// The API version of the kubeadm documents that this module generates.
 const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
-/// The file name of the uploaded bundle on a host.
-const BUNDLE: &str = "bundle";
-
-/// A bundle to upload to hosts. They verify it against its digest.
-#[derive(Clone, Debug)]
-pub struct Supply {
-    /// The bundle file on this machine.
-    pub file: Upload,
-    /// The digest as `bundle create` prints it: `sha256:...`.
-    pub digest: String,
-    /// The summary of the bundle that nodes record.
-    pub contents: BundleContents,
-}
 
 /// The host that a step runs on.
 #[derive(Clone, Copy)]
@@ -64,13 +50,6 @@ impl Site<'_> {
 }
 
 impl Fleet<'_> {
-    /// Installs the programs and images of the bundle on the host.
-    pub(crate) fn prepare(&self, site: Site<'_>, bundle: &Supply) -> Result<(), FleetError> {
-        let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        site.operate(&["node", "prepare", "--bundle", &path, "--digest", &bundle.digest], &[])?;
-        site.connection.forget_file(&path)
-    }
-
     /// Starts the host's proxy to all API servers, including those of nodes that have yet to join. No interval of checks
     /// is named, because the proxy would then no longer adapt it to the number of nodes.
     pub(crate) fn start_proxy(&self, site: Site<'_>, api_servers: &[String]) -> Result<(), FleetError> {
@@ -299,36 +278,12 @@ impl Fleet<'_> {
         })
     }
 
-    /// Loads the images of the bundle and returns its path on the host. The bundle stays there for the node's upgrade.
-    pub(crate) fn load_images(&self, site: Site<'_>, bundle: &Supply) -> Result<String, FleetError> {
-        let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        site.connection.ask(&["bundle", "load", &path, "--digest", &bundle.digest], &[])?;
-        Ok(path)
-    }
-
     /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the cluster file.
     pub(crate) fn upgrade_cluster(&self, site: Site<'_>) -> Result<(), FleetError> {
         let words = ["apply", &self.file.kubernetes_version, "--yes"]
             .into_iter()
             .chain(self.file.options.manifest_edits.flag());
         self.upgrade(site, &words.collect::<Vec<_>>(), &Phase::ALL)
-    }
-
-    /// Installs the programs of the bundle on the node and runs these upgrade phases. Drains the node if Pods are still
-    /// there.
-    pub(crate) fn upgrade_node(
-        &self,
-        site: Site<'_>,
-        bundle: &Supply,
-        phases: &[Phase],
-    ) -> Result<(), FleetError> {
-        let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        let words = ["node", "--drain", "--bundle", &path, "--digest", &bundle.digest];
-        let words =
-            words.into_iter().chain(self.file.drain.allowed()).chain(self.file.options.manifest_edits.flag());
-        self.upgrade(site, &words.collect::<Vec<_>>(), phases)?;
-        receive(site.connection, Received::Bundle(bundle.contents.clone()))?;
-        site.connection.forget_file(&path)
     }
 
     /// Applies the cluster-wide settings of the cluster file. They are compared again first, because an upgrade may

@@ -8,12 +8,13 @@ use lifecycle::node::own_settings::{OwnChanges, OwnSettings, Phase, Received};
 
 use crate::FleetError;
 use crate::agent::Question;
-use crate::apply::{Site, Supply};
+use crate::apply::Site;
 use crate::connection::{Connection, Upload};
 use crate::drift::Difference;
 use crate::hosts::{Fleet, PARALLEL_QUERIES, all};
 use crate::parallel::in_parallel;
 use crate::plan::{FleetState, NEXT_ENDPOINT, Plan};
+use crate::supply::Supply;
 
 /// The file name of the uploaded Pod network manifest on a host.
 const MANIFEST: &str = "network.yaml";

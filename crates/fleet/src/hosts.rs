@@ -35,7 +35,8 @@ const COMMAND_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A cluster file with open connections to its hosts.
 pub struct Fleet<'a> {
-    pub(crate) file: &'a ClusterFile,
+    /// The file whose hosts these are.
+    pub file: &'a ClusterFile,
     pub(crate) connections: Arc<BTreeMap<String, Connection>>,
 }
 

@@ -31,6 +31,7 @@ pub mod rotation;
 pub mod run;
 mod session;
 mod step;
+pub mod supply;
 mod survey;
 mod upload;
 

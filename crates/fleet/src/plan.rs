@@ -4,6 +4,7 @@ mod backups;
 mod changes;
 mod features;
 mod overwritten;
+mod runtime;
 mod teardown;
 mod versions;
 mod view;
@@ -33,7 +34,7 @@ use kubeadm::situation::Summary;
 pub use overwritten::is_lost_with_upgrades;
 pub use teardown::teardown;
 pub(crate) use teardown::{authority, is_of_cluster, only_own_nodes};
-pub use versions::oldest;
+pub use versions::{minor_versions_before, oldest};
 use view::View;
 
 /// The largest allowed clock skew in seconds. Certificates and tokens are valid only from a given time.
@@ -83,6 +84,9 @@ pub struct Plan {
     /// Nodes that are not ready.
     #[serde(skip)]
     pub down: BTreeSet<String>,
+    /// The nodes that their package manager upgrades.
+    #[serde(skip)]
+    pub from_packages: BTreeSet<String>,
     /// The nodes that are removed from the cluster without any change to their machines.
     #[serde(skip)]
     pub forgotten: Vec<KnownNode>,
@@ -157,6 +161,8 @@ impl Basis {
     fn of(name: &str, facts: &HostFacts) -> Self {
         let mut lasting =
             HostFacts { clock: 0, under_way: None, reaches: None, proxy: None, ..facts.clone() };
+        // Saved plans of 0.3.0 lack these facts. If they matter, the steps change with them.
+        (lasting.containerd, lasting.has_packages) = (None, false);
         // Network interfaces come and go with Pods.
         lasting.identity.retain(|one| !one.starts_with(INTERFACE));
         let digest = Sha256::digest(serde_json::to_vec(&lasting).unwrap_or_default());
@@ -176,6 +182,11 @@ impl Plan {
     /// Whether nodes move to another endpoint.
     pub(crate) fn switches_endpoint(&self) -> bool {
         self.steps.iter().any(|step| step.action == Action::SwitchEndpoint)
+    }
+
+    /// Whether a step gives its host something from a bundle.
+    pub fn needs_bundle(&self, step: &Step) -> bool {
+        step.action.needs_bundle() && !self.from_packages.contains(&step.host)
     }
 
     /// Whether a host becomes a node.
@@ -241,6 +252,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         }
         let actions = view.actions(host, found).and_then(|mut actions| {
             if let Some(processor) = seen.processors.get(&host.name)
+                && !file.bundle.0.is_empty()
                 && actions.iter().any(|action| action.needs_bundle())
                 && file.bundle.for_processor(processor).is_none()
             {
@@ -248,10 +260,13 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
             }
             let becomes_node = actions.iter().any(|action| action.creates_node());
             actions.extend(view.endpoint(host, found, becomes_node)?);
-            Ok(actions)
+            Ok((Consequences::of_runtime(file, seen, host, becomes_node)?, actions))
         });
         match actions {
-            Ok(actions) => {
+            Ok((runtime, actions)) => {
+                let earlier = steps.len();
+                steps.extend(runtime.steps);
+                notes.extend(runtime.notes);
                 if let Some(own) = seen.own.get(&host.name) {
                     let found = Consequences::of_node(file, host, own, &actions);
                     steps.extend(found.steps);
@@ -282,6 +297,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
                 steps.extend(view.marks(host));
                 steps.extend(view.settings(host));
                 steps.extend(view.certificates(host, found));
+                view.obstacle(host, steps.get(earlier..).unwrap_or_default()).into_iter().for_each(say);
             }
             Err(message) => say(message),
         }
@@ -302,6 +318,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     // Workers come after control-plane nodes, so that no kubelet gets newer than an API server.
     let is_of_worker = |step: &Step| host_of(step).is_some_and(|host| host.role == Role::Worker);
     steps.sort_by_key(|step| (step.action, step.action.is_rolling() && is_of_worker(step)));
+    runtime::begin_with_worker(&mut steps, is_of_worker);
     let gone: BTreeSet<String> =
         steps.iter().filter(|step| step.action == Action::Forget).map(|step| step.host.clone()).collect();
     let is_forgotten = |node: &&KnownNode| gone.contains(&node.name);
@@ -312,6 +329,12 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         steps,
         member: view.member.map(|host| host.name.clone()),
         down: seen.nodes.iter().filter(|node| !node.is_ready).map(|node| node.name.clone()).collect(),
+        from_packages: file
+            .hosts
+            .iter()
+            .filter(|host| view.is_from_packages(host))
+            .map(|host| host.name.clone())
+            .collect(),
         api_servers: view.api_servers(),
         then: Vec::new(),
         unlisted: view.unlisted(),

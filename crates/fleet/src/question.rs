@@ -190,6 +190,11 @@ pub enum Question {
         /// Whether the cluster has the data of an earlier time.
         is_rewound: bool,
     },
+    /// Reports the newest release of a minor version that the node's package repository offers.
+    NewestPackage {
+        /// The 37 of v1.37.
+        minor: u64,
+    },
     /// Says what a patch means for the node, as a [`patch::Prospect`].
     PatchProspect(patch::Order),
     /// Starts the patch of a node that is drained.
@@ -293,6 +298,7 @@ impl fmt::Display for Question {
             Self::Member(_) => "stopping or starting its control plane",
             Self::RecordRestore(_) | Self::EndRestore { .. } => "recording how far the restore is",
             Self::ForgetLost { .. } => "removing lost nodes",
+            Self::NewestPackage { .. } => "looking for the packages of the next minor version",
             Self::PatchProspect(_) => "looking for updates",
             Self::BeginPatch { .. } | Self::PatchStage | Self::ForgetPatch => "patching",
             Self::Listen { .. } => "listening for other hosts",

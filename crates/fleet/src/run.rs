@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use crate::FleetError;
 use crate::agent::Question;
-use crate::apply::{Site, Supply};
+use crate::apply::Site;
 use crate::batches::{Batches, not_ready, wait_until_ready};
 use crate::changes::follow_labels;
 use crate::connection::Connection;
@@ -26,6 +26,7 @@ use crate::hosts::Fleet;
 use crate::parallel::in_parallel;
 use crate::plan::{Action, Plan, Step};
 use crate::rolling::spread;
+use crate::supply::Supplies;
 
 /// The number of hosts that are changed at once. It is low because all images come from one place.
 pub(crate) const PARALLEL_STEPS: usize = 10;
@@ -52,8 +53,8 @@ pub enum HostEvent<'a> {
 pub struct Order<'a> {
     /// The steps to execute.
     pub plan: &'a Plan,
-    /// The bundles that hosts need, by their processor.
-    pub bundles: &'a BTreeMap<&'static str, Supply>,
+    /// The bundles that hosts need.
+    pub supplies: &'a Supplies,
     /// The batches in which worker nodes join. With `None`, no join waits for other nodes to become Ready.
     pub batches: Option<Batches>,
     /// The description of this run that other runs see when they try to take its locks.
@@ -105,7 +106,12 @@ impl Fleet<'_> {
         };
         run.begin();
         run.each(Action::Prepare, PARALLEL_STEPS);
+        run.each(Action::InstallPackages, PARALLEL_STEPS);
+        run.each(Action::InstallRuntime, PARALLEL_STEPS);
         run.each(Action::LoadImages, PARALLEL_STEPS);
+        run.each(Action::DownloadUpgrade, PARALLEL_STEPS);
+        run.each(Action::CheckRuntime, PARALLEL_STEPS);
+        run.drained(Action::UpgradeRuntime);
         run.each(Action::UpgradeCluster, 1);
         run.drained(Action::UpgradeNode);
         run.each(Action::AddImages, PARALLEL_STEPS);
@@ -243,8 +249,11 @@ impl<'a> Run<'a> {
 
     /// Drains nodes, and replaces their programs.
     fn drained(&self, action: Action) {
-        // Control-plane nodes go first, so that no kubelet gets newer than an API server.
-        let (control_planes, workers) = self.by_role(action);
+        // Control-plane nodes go first, so that no kubelet gets newer than an API server, unless the plan has a trial before them.
+        let (control_planes, mut workers) = self.by_role(action);
+        if action.is_trial() && !workers.is_empty() {
+            self.roll(vec![workers.remove(0)], 1);
+        }
         self.roll(control_planes, 1);
         // Nodes that are already down count against `maxUnavailable`, except the workers that these steps repair.
         let is_mended = |name: &&String| workers.iter().any(|step| step.host == **name);
@@ -339,13 +348,17 @@ impl<'a> Run<'a> {
         if let Some(order) = &self.order.plan.patch {
             return self.without_member(site, || self.fleet.maintain(site, order, self.order.holder));
         }
+        if step.action == Action::UpgradeRuntime {
+            self.fleet.upgrade_runtime(site, self.order.supplies.of(step.action, site)?)?;
+            // The node stays cordoned if it had the version already.
+            let uncordon = Question::Uncordon { node: step.host.clone() };
+            return self.member().map_or(Ok(()), |member| member.query(&uncordon));
+        }
         // Within one version, the control plane and the addons stay as they are.
         let phases: &[Phase] =
             if step.action == Action::UpgradeNode { &Phase::ALL } else { &[Phase::Kubelet] };
-        self.order
-            .bundles
-            .get(site.connection.processor)
-            .map_or(Ok(()), |bundle| self.fleet.upgrade_node(site, bundle, phases))
+        let bundle = self.order.plan.needs_bundle(step).then(|| self.order.supplies.of(step.action, site));
+        self.fleet.upgrade_node(site, bundle.transpose()?, phases)
     }
 
     /// Does something that may reboot a host. If that is the member, another one holds the cluster's lock from now on.
@@ -378,63 +391,64 @@ impl<'a> Run<'a> {
 
     fn perform(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
         let fleet = self.fleet;
-        match (step.action, self.order.bundles.get(site.connection.processor), self.member()) {
-            (Action::Prepare, Some(bundle), _) => fleet.prepare(site, bundle),
-            (Action::LoadImages, Some(bundle), _) => fleet.load_images(site, bundle).map(drop),
-            (Action::AddImages, Some(bundle), _) => {
-                fleet.add_images(site, bundle, !self.order.plan.creates_node(&step.host))
+        let bundle = || self.order.supplies.of(step.action, site);
+        match (step.action, self.member()) {
+            (Action::Prepare | Action::InstallPackages | Action::InstallRuntime, _) => {
+                fleet.install(site, step.action, self.order.supplies)
             }
-            (Action::UpgradeCluster, ..) => fleet.upgrade_cluster(site),
-            (Action::ConfigureCluster, ..) => fleet.configure_cluster(site),
-            (Action::ConfigureNode, _, Some(member)) => fleet.configure_node(site, member),
-            (Action::Patch, ..) => fleet.patch(site),
-            (Action::SetArguments, ..) => fleet.set_arguments(site),
-            (Action::ApplyNetwork, ..) => fleet.apply_network(site),
-            (Action::SizeAddons, ..) => {
-                site.connection.query(&Question::SizeAddons(fleet.file.addon_sizes()))
+            (Action::LoadImages, _) => fleet.load_images(site, bundle()?).map(drop),
+            (Action::DownloadUpgrade, _) => fleet.download_upgrade(site, &self.order.plan.then),
+            (Action::CheckRuntime, _) => fleet.check_runtime(site, bundle()?),
+            (Action::AddImages, _) => {
+                fleet.add_images(site, bundle()?, !self.order.plan.creates_node(&step.host))
             }
-            (Action::StartProxy, ..) => fleet.start_proxy(site, &self.order.plan.api_servers),
-            (Action::SwitchEndpoint, ..) => fleet.switch_endpoint(site),
-            (Action::Init, ..) => {
+            (Action::UpgradeCluster, _) => fleet.upgrade_cluster(site),
+            (Action::ConfigureCluster, _) => fleet.configure_cluster(site),
+            (Action::ConfigureNode, Some(member)) => fleet.configure_node(site, member),
+            (Action::Patch, _) => fleet.patch(site),
+            (Action::SetArguments, _) => fleet.set_arguments(site),
+            (Action::ApplyNetwork, _) => fleet.apply_network(site),
+            (Action::SizeAddons, _) => site.connection.query(&Question::SizeAddons(fleet.file.addon_sizes())),
+            (Action::StartProxy, _) => fleet.start_proxy(site, &self.order.plan.api_servers),
+            (Action::SwitchEndpoint, _) => fleet.switch_endpoint(site),
+            (Action::Init, _) => {
                 fleet.init(site)?;
                 fleet.reserve(&site.host.name, self.order.holder)?;
                 self.welcome(site, site.connection)
             }
-            (Action::JoinControlPlane | Action::Join, _, Some(member)) => {
+            (Action::JoinControlPlane | Action::Join, Some(member)) => {
                 fleet.join(site, member, self.facts(member)?)?;
                 self.welcome(site, member)
             }
-            (Action::Remove, _, Some(member)) => {
+            (Action::Remove, Some(member)) => {
                 fleet.drain(site, member)?;
                 // The drain may have taken long enough to lose the locks.
                 self.confirm(site.connection)?;
                 fleet.remove(site, member)
             }
             // Do not drain: the kubelet has stopped, so the Pods would never be reported as terminated.
-            (Action::FinishRemoval, _, Some(member)) => fleet.remove(site, member),
-            (Action::Uncordon, _, Some(member)) => {
+            (Action::FinishRemoval, Some(member)) => fleet.remove(site, member),
+            (Action::Uncordon, Some(member)) => {
                 member.query(&Question::Uncordon { node: site.host.name.clone() })
             }
-            (Action::Forget, _, Some(member)) => {
-                member.ask(&["node", "remove", &site.host.name], &[]).map(drop)
-            }
-            (Action::Reset, ..) => fleet.reset(site),
-            (Action::Mark, _, Some(member)) => {
+            (Action::Forget, Some(member)) => member.ask(&["node", "remove", &site.host.name], &[]).map(drop),
+            (Action::Reset, _) => fleet.reset(site),
+            (Action::Mark, Some(member)) => {
                 follow_labels(site.connection, &step.changes)?;
                 mark(member, site.host, &step.changes)
             }
-            (Action::RenewCertificates, ..) => {
+            (Action::RenewCertificates, _) => {
                 site.connection.ask(&["certs", "renew", "schedule"], &[]).map(drop)
             }
-            (Action::LeaveCertificates, ..) => {
+            (Action::LeaveCertificates, _) => {
                 site.connection.ask(&["certs", "renew", "unschedule"], &[]).map(drop)
             }
-            (Action::ScheduleBackups, ..) => fleet.schedule_backups(
+            (Action::ScheduleBackups, _) => fleet.schedule_backups(
                 site,
                 if self.order.plan.takes_over { Ownership::TakeOver } else { Ownership::Respect },
                 true,
             ),
-            (action, ..) => fleet.set_feature(site, action),
+            (action, _) => fleet.set_feature(site, action),
         }
     }
 
@@ -466,7 +480,7 @@ impl<'a> Run<'a> {
         connection.confirm_with(self.member())
     }
 
-    /// Records a failure. The run stops if a control-plane node has failed, if another run has taken over, or if
+    /// Records a failure. The run stops if a control-plane node or a trial has failed, if another run has taken over, or if
     /// `options.failures` is reached. Failed drains do not count towards that limit.
     fn fail(&self, step: &Step, error: FleetError) {
         (self.order.on_event)(&step.host, HostEvent::Failed(&error));
@@ -477,6 +491,7 @@ impl<'a> Run<'a> {
         let failures = outcome.failed.iter().filter(is_failure).count();
         outcome.is_cut_short |= outcome.is_replaced()
             || !is_worker
+            || step.action.is_trial()
             || failures >= self.fleet.file.options.failures.map_or(1, usize::from);
     }
 }

@@ -30,7 +30,7 @@ impl fmt::Display for Step {
         match self.changes.as_slice() {
             [] => write!(f, "{}", self.action),
             changes => {
-                let drain = (self.action == Action::ReplacePrograms).then(|| "drain the node".to_owned());
+                let drain = self.action.drains().then(|| "drain the node".to_owned());
                 let parts = drain.into_iter().chain(changes.iter().map(ToString::to_string));
                 f.write_str(&parts.collect::<Vec<_>>().join("; "))
             }
@@ -44,8 +44,18 @@ impl fmt::Display for Step {
 pub enum Action {
     /// Installs programs and images from the bundle.
     Prepare,
+    /// Installs Kubernetes and containerd from packages.
+    InstallPackages,
+    /// Gives a host that is not a node yet the containerd of the file.
+    InstallRuntime,
     /// Loads the images of the next version. Pods on every node use them as soon as the first node is upgraded.
     LoadImages,
+    /// Downloads the packages and images of the next versions, on a node whose kubelet comes from a package.
+    DownloadUpgrade,
+    /// Checks that the node can change to the containerd of the file.
+    CheckRuntime,
+    /// Drains the node, and upgrades its containerd.
+    UpgradeRuntime,
     /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the file.
     UpgradeCluster,
     /// Upgrades the rest of the host's control plane, its kubelet and its container runtime.
@@ -132,9 +142,32 @@ impl Action {
         matches!(self, Self::Init | Self::JoinControlPlane | Self::Join)
     }
 
-    /// Whether the host gets something from the bundle.
-    pub fn needs_bundle(self) -> bool {
-        self <= Self::ReplacePrograms
+    /// Whether the host gets something from a bundle, unless it is upgraded by packages.
+    pub(crate) fn needs_bundle(self) -> bool {
+        matches!(
+            self,
+            Self::Prepare
+                | Self::LoadImages
+                | Self::UpgradeCluster
+                | Self::UpgradeNode
+                | Self::AddImages
+                | Self::ReplacePrograms
+        )
+    }
+
+    /// Whether the host gets the containerd of the file.
+    pub fn needs_runtime(self) -> bool {
+        matches!(self, Self::InstallRuntime | Self::CheckRuntime | Self::UpgradeRuntime)
+    }
+
+    /// Whether the action drains a node that stays in the cluster.
+    pub(crate) fn drains(self) -> bool {
+        matches!(self, Self::UpgradeRuntime | Self::UpgradeNode | Self::ReplacePrograms)
+    }
+
+    /// Whether a failure on any host must keep the change away from all others.
+    pub(crate) fn is_trial(self) -> bool {
+        matches!(self, Self::DownloadUpgrade | Self::CheckRuntime | Self::UpgradeRuntime)
     }
 
     /// Whether the action is for `registries`, `files`, `hardened`, `encryption` or `backup`.
@@ -147,14 +180,19 @@ impl Action {
 
     /// Whether all control-plane nodes have it done before the first worker node.
     pub(crate) fn is_rolling(self) -> bool {
-        matches!(self, Self::UpgradeNode | Self::ReplacePrograms | Self::Patch | Self::SetArguments)
+        self.drains() || matches!(self, Self::Patch | Self::SetArguments)
     }
 
     /// Returns the name that is used in JSON output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Prepare => "prepare",
+            Self::InstallPackages => "install-packages",
+            Self::InstallRuntime => "install-runtime",
             Self::LoadImages => "load-images",
+            Self::DownloadUpgrade => "download-upgrade",
+            Self::CheckRuntime => "check-runtime",
+            Self::UpgradeRuntime => "upgrade-runtime",
             Self::UpgradeCluster => "upgrade-cluster",
             Self::UpgradeNode => "upgrade-node",
             Self::AddImages => "add-images",
@@ -203,6 +241,11 @@ impl fmt::Display for Action {
         f.write_str(match self {
             Self::Prepare => "install Kubernetes from the bundle",
             Self::LoadImages => "load the images of the next version",
+            Self::InstallPackages => "install Kubernetes from packages",
+            Self::InstallRuntime => "install the containerd of the file",
+            Self::DownloadUpgrade => "download the packages and images of the upgrade",
+            Self::CheckRuntime => "check the settings of containerd with the new release",
+            Self::UpgradeRuntime => "upgrade containerd",
             Self::UpgradeCluster => "upgrade the cluster",
             Self::UpgradeNode => "upgrade the node",
             Self::AddImages => "load the images of the bundle",

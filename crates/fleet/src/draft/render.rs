@@ -1,6 +1,7 @@
 //! Writes a draft as a cluster file, with comments for a first-time user.
 
 use serde_json::{Map, Value, json};
+use upstream::containerd::LONG_TERM;
 
 use super::features::encryption_line;
 use super::{Companion, Draft};
@@ -26,16 +27,22 @@ impl Draft {
         );
         let network = if self.network.as_deref() == Some("flannel") { " --network flannel" } else { "" };
         let create = format!("kubewright bundle create --kubernetes-version {version}{network}");
+        section(
+            "To upgrade containerd on all nodes, name its version.",
+            format!("# containerdVersion: {LONG_TERM}"),
+        );
         if self.exists {
             section(
-                &format!("To add hosts, or to upgrade, name a file with Kubernetes. To make it: {create}"),
+                &format!(
+                    "Without Internet access, hosts are added and upgraded from a bundle. To make it: {create}"
+                ),
                 format!("# bundle: {bundle}"),
             )
         } else {
             section(
                 &format!(
                     "The file from which Kubernetes is installed. To make it: {create}\n\
-                     Remove this line if every host has a container runtime and a kubelet."
+                     Without this line, Kubernetes is downloaded for the hosts that lack it."
                 ),
                 format!("bundle: {bundle}"),
             )

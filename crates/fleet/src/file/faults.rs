@@ -6,6 +6,7 @@ use cluster::api::dns_name::is_valid_subdomain;
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::node_labels::{REGION, ZONE};
 use pki::PublicKeyPin;
+use upstream::containerd::{LONG_TERM, VULNERABILITIES};
 
 use super::{API_VERSION, Backup, ClusterFile, DOCUMENTS, Encryption, HostSpec, KIND, Role, labels};
 
@@ -39,6 +40,22 @@ impl ClusterFile {
         let version = &self.kubernetes_version;
         if !version.starts_with('v') || version.parse::<KubernetesVersion>().is_err() {
             say(&["kubernetesVersion"], format!("{version:?} is no version; write it like v1.37.0"));
+        }
+        match (&self.containerd_version, self.containerd()) {
+            (Some(text), None) => {
+                say(&["containerdVersion"], format!("{text:?} is not a version; write it like {LONG_TERM}"))
+            }
+            (_, Some(version)) if version.lacks_fixes() => {
+                let fixed = version.with_fixes();
+                say(
+                    &["containerdVersion"],
+                    format!("{version} lacks the fixes for {VULNERABILITIES}; choose {fixed} or later"),
+                );
+            }
+            _ => {}
+        }
+        if self.packages.is_some() && !self.bundle.0.is_empty() {
+            say(&["packages"], "packages and bundle exclude each other; remove one of them".into());
         }
         if self.present(Role::ControlPlane).next().is_none() {
             say(&["hosts"], "no host has role: control-plane".into());

@@ -152,6 +152,8 @@ impl ClusterFile {
             faults.push(Fault { place: Some(path.display().to_string()), message, suggestion: None });
         }
         faults.extend(self.backup.as_mut().and_then(|backup| backup.read(host, path).err()));
+        let key = self.packages.as_mut().and_then(|packages| packages.repository_key.as_mut());
+        faults.extend(key.and_then(|key| key.read(host, path).err()));
         let mut checked = Vec::from_iter(self.registries.as_mut().map(|it| it.read(host, path)));
         checked.extend(self.network.iter().map(|network| network.check_manifest(host)));
         // Several hosts can inherit the same patches from a group.

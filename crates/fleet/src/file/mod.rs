@@ -18,6 +18,7 @@ mod labels;
 mod named_file;
 mod network;
 mod node;
+mod packages;
 mod reference;
 mod schema;
 mod size;
@@ -31,6 +32,7 @@ use host::Observe;
 use host::diagnostic::Fault;
 use kubeadm::config::user_file;
 use pki::PublicKeyPin;
+use upstream::containerd::ContainerdVersion;
 use yaml::Span;
 
 use crate::{FleetError, document};
@@ -40,6 +42,7 @@ use described::described;
 use documents::KubeadmDocuments;
 use features::{ApiServerFile, Registries};
 use network::Network;
+use packages::Packages;
 
 pub(crate) use audit::POLICY_ARGUMENT;
 pub use backup::Backup;
@@ -88,16 +91,26 @@ described! {
         #[serde(default, rename = "newClusterUIDs")]
         pub new_cluster_uids: Vec<String>,
         /// The Kubernetes version of all nodes, for example v1.37.0.
-        #[changes(Rolling, "Each node is drained and upgraded. An older version is refused.")]
+        #[changes(Rolling, "Each node is drained and upgraded, through every minor version on the way. An older version is refused.")]
         pub kubernetes_version: String,
-        /// File with Kubernetes and all images, made by `kubewright bundle create`. Not needed if the hosts have everything.
-        /// For hosts with different processors, a list with one for each.
+        /// The version of containerd on all nodes, for example 2.3.9. It is downloaded, unless the bundle has it.
+        #[changes(Rolling, "Each node is drained and upgraded, one worker node first. A node that has a newer version keeps it, and `plan` \
+            says so.")]
+        #[serde(default)]
+        pub containerd_version: Option<String>,
+        /// Installs new hosts from packages of apt or dnf. Write {} for the public repository.
+        #[changes(ThisRun)]
+        #[serde(default)]
+        pub packages: Option<Packages>,
+        /// File with Kubernetes and all images, made by `kubewright bundle create`, for hosts without Internet access. For hosts
+        /// with different processors, a list with one for each. Without it, a node whose kubelet comes from a package is upgraded
+        /// by its package manager, and everything else is downloaded on this machine.
         #[changes(Rolling, "Also within one Kubernetes version: for other programs, such as containerd or runc, each node is drained; \
             other images are only loaded.")]
         #[serde(default)]
         pub bundle: Bundles,
-        /// Bundles of the intermediate minor versions, for a cluster that is several versions behind. The cluster is
-        /// upgraded to each in turn. Each version needs a bundle for each processor.
+        /// With bundle: the bundles of the intermediate minor versions, for a cluster that is several versions behind. The cluster
+        /// is upgraded to each in turn. Each version needs a bundle for each processor.
         #[changes(ThisRun)]
         #[serde(default)]
         pub upgrade_through: Vec<Bundle>,
@@ -367,6 +380,11 @@ impl ClusterFile {
     /// The UIDs of all clusters that the file names.
     pub fn cluster_uids(&self) -> impl Iterator<Item = &str> {
         self.cluster_uid.iter().chain(&self.new_cluster_uids).map(String::as_str)
+    }
+
+    /// The version in `containerdVersion`.
+    pub fn containerd(&self) -> Option<ContainerdVersion> {
+        ContainerdVersion::parse_exact(self.containerd_version.as_deref()?)
     }
 
     /// Whether certificates are renewed automatically.

@@ -26,11 +26,10 @@ pub(super) fn versions(found: &HostFacts, wanted: &str) -> Versions {
     }
 }
 
-/// Whether a node is not ready and last reported a version older than `wanted`.
-pub(super) fn is_left_behind(node: &KnownNode, wanted: &str) -> bool {
+/// Whether a node last reported a version older than `wanted`.
+pub(super) fn reports_older(node: &KnownNode, wanted: &str) -> bool {
     let parse = |version: &str| version.parse::<KubernetesVersion>().ok();
-    let versions = parse(&node.version).zip(parse(wanted));
-    !node.is_ready && versions.is_some_and(|(present, wanted)| present.is_older_than(&wanted))
+    parse(&node.version).zip(parse(wanted)).is_some_and(|(present, wanted)| present.is_older_than(&wanted))
 }
 
 /// Whether upgrading the host's control plane to `wanted` would skip a minor version.
@@ -42,7 +41,53 @@ pub(super) fn is_far(found: &HostFacts, wanted: &str) -> bool {
 
 /// Returns the oldest kubelet or API server version on the nodes.
 pub fn oldest(hosts: &BTreeMap<String, (HostFacts, i64)>) -> Option<KubernetesVersion> {
+    on_nodes(hosts).min_by(KubernetesVersion::precedence)
+}
+
+/// Returns the minor versions that all nodes get before the minor version `target`, in order. A version that an interrupted
+/// upgrade has begun comes with the patch release that it has chosen.
+pub fn minor_versions_before(
+    hosts: &BTreeMap<String, (HostFacts, i64)>,
+    target: u64,
+) -> Vec<(u64, Option<KubernetesVersion>)> {
+    let (Some(oldest), Some(newest)) = (oldest(hosts), on_nodes(hosts).max_by(KubernetesVersion::precedence))
+    else {
+        return Vec::new();
+    };
+    // A kubelet can leave out minor versions, so those behind the newest one need no stage.
+    let first = newest.minor.max(oldest.minor.saturating_add(1));
+    (first..target).map(|minor| (minor, (minor == newest.minor).then(|| newest.clone()))).collect()
+}
+
+fn on_nodes(hosts: &BTreeMap<String, (HostFacts, i64)>) -> impl Iterator<Item = KubernetesVersion> {
     let nodes = hosts.values().map(|(found, _)| found).filter(|found| found.node.is_some());
-    let all = nodes.flat_map(|found| found.kubelet.iter().chain(&found.api_server));
-    all.filter_map(|version| version.parse::<KubernetesVersion>().ok()).min_by(KubernetesVersion::precedence)
+    nodes
+        .flat_map(|found| found.kubelet.iter().chain(&found.api_server))
+        .filter_map(|version| version.parse().ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_minor_version_is_left_out_and_a_begun_one_is_finished() {
+        let check = |kubelets: &[&str], expected: &[(u64, Option<&str>)]| {
+            let facts = |version: &str| HostFacts {
+                node: Some(version.into()),
+                kubelet: Some(version.into()),
+                ..HostFacts::default()
+            };
+            let hosts = kubelets.iter().map(|version| ((*version).to_owned(), (facts(version), 0))).collect();
+            let expected: Vec<_> =
+                expected.iter().map(|(minor, begun)| (*minor, begun.map(|it| it.parse().unwrap()))).collect();
+            assert_eq!(minor_versions_before(&hosts, 37), expected, "{kubelets:?}");
+        };
+        check(&[], &[]);
+        check(&["v1.36.2"], &[]);
+        check(&["v1.34.1", "v1.34.3"], &[(35, None), (36, None)]);
+        check(&["v1.34.1", "v1.35.4"], &[(35, Some("v1.35.4")), (36, None)]);
+        check(&["v1.34.1", "v1.36.2"], &[(36, Some("v1.36.2"))]);
+        check(&["v1.34.1", "v1.37.0"], &[]);
+    }
 }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use cluster::api::endpoint::{join_host_port, parse_host_port};
 use cluster::artifacts::node_labels::ZONE;
+use kubeadm::situation::{Condition, Remark};
 use lifecycle::endpoint::proxy::PORT;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::{KnownNode, shared_settings};
 
-use super::versions::{Versions, is_far, is_left_behind, versions};
+use super::versions::{Versions, is_far, reports_older, versions};
 use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Step, authority, member};
 use crate::drift::{self, differences};
 use crate::file::endpoint::is_same_address;
@@ -112,7 +113,7 @@ impl<'a> View<'a> {
                         "the cluster has a node of this name on another machine; choose another name".into(),
                     );
                 }
-                self.creation(host, found)
+                Ok(self.creation(host, found))
             }
         }
     }
@@ -246,52 +247,67 @@ impl<'a> View<'a> {
         self.file.present(Role::ControlPlane).filter_map(place).collect()
     }
 
+    /// Whether a node is upgraded by its package manager.
+    pub(super) fn is_from_packages(&self, host: &HostSpec) -> bool {
+        let is_packaged = |(found, _): &(HostFacts, i64)| found.has_packages && found.node.is_some();
+        self.file.bundle.0.is_empty() && self.seen.hosts.get(&host.name).is_some_and(is_packaged)
+    }
+
+    /// The unfinished operation of this kind on a node.
+    fn unfinished(&self, host: &HostSpec, condition: Condition) -> Option<&Remark> {
+        self.seen.situations.get(&host.name)?.find(condition)
+    }
+
+    /// Returns why a node would refuse these steps of its own, after others have been changed.
+    pub(super) fn obstacle(&self, host: &HostSpec, steps: &[Step]) -> Option<String> {
+        let finishes_runtime = steps.iter().any(|step| step.action == Action::UpgradeRuntime);
+        let runtime = || self.unfinished(host, Condition::Runtime).filter(|_| !finishes_runtime);
+        let Remark { message, help } = self.unfinished(host, Condition::Patch).or_else(runtime)?;
+        steps.iter().any(|step| step.action.drains()).then(|| format!("{message}; {help}"))
+    }
+
     fn upgrade(&self, host: &HostSpec, found: &HostFacts) -> Result<Vec<Action>, String> {
-        let version = &self.file.kubernetes_version;
+        let (version, is_from_packages) = (&self.file.kubernetes_version, self.is_from_packages(host));
+        // A package manager leaves the former kubelet running.
+        let is_behind =
+            |node: &KnownNode| (is_from_packages || !node.is_ready) && reports_older(node, version);
+        let download = if is_from_packages { Action::DownloadUpgrade } else { Action::LoadImages };
         match versions(found, version) {
             // The programs are new, but an earlier run stopped before the new kubelet worked.
-            Versions::Right
-                if !self.file.bundle.0.is_empty()
-                    && self.node(host).is_some_and(|node| is_left_behind(node, version)) =>
-            {
-                Ok(vec![Action::UpgradeNode])
-            }
+            Versions::Right if self.node(host).is_some_and(is_behind) => Ok(vec![Action::UpgradeNode]),
             Versions::Right => {
-                let is_left = self.named(host).is_some_and(|node| node.is_cordoned_by_us);
+                let is_busy = [Condition::Patch, Condition::Runtime]
+                    .into_iter()
+                    .any(|it| self.unfinished(host, it).is_some());
+                let is_left = !is_busy && self.named(host).is_some_and(|node| node.is_cordoned_by_us);
                 Ok(is_left.then_some(Action::Uncordon).into_iter().collect())
             }
             Versions::Newer => {
                 Err(format!("it has a newer version than {version}, and there is no way back"))
-            }
-            Versions::Older if self.file.bundle.0.is_empty() => {
-                Err("it has an older version, and the file names no bundle to upgrade it with".into())
             }
             Versions::Older if is_far(found, version) => Err(format!(
                 "it has {}, and no minor version can be left out on the way to {version}; add the bundles between to upgradeThrough",
                 found.api_server.as_deref().unwrap_or_default()
             )),
             Versions::Older if self.upgrader.is_some_and(|it| it.name == host.name) => {
-                Ok(vec![Action::LoadImages, Action::UpgradeCluster, Action::UpgradeNode])
+                Ok(vec![download, Action::UpgradeCluster, Action::UpgradeNode])
             }
-            Versions::Older if self.upgrader.is_some() => Ok(vec![Action::LoadImages, Action::UpgradeNode]),
+            Versions::Older if self.upgrader.is_some() || is_from_packages => {
+                Ok(vec![download, Action::UpgradeNode])
+            }
             Versions::Older => Ok(vec![Action::UpgradeNode]),
         }
     }
 
-    fn creation(&self, host: &HostSpec, found: &HostFacts) -> Result<Vec<Action>, String> {
-        let version = &self.file.kubernetes_version;
-        let is_prepared = found.is_prepared_for(version);
-        if !is_prepared && self.file.bundle.0.is_empty() {
-            return Err(format!(
-                "it has no container runtime with a kubelet {version}, and the file names no bundle"
-            ));
-        }
+    fn creation(&self, host: &HostSpec, found: &HostFacts) -> Vec<Action> {
         let becomes = match host.role {
             Role::ControlPlane if self.founder.is_some_and(|it| it.name == host.name) => Action::Init,
             Role::ControlPlane => Action::JoinControlPlane,
             Role::Worker => Action::Join,
         };
+        let is_prepared = found.is_prepared_for(&self.file.kubernetes_version);
         let supply = match self.seen.prepared.get(&host.name) {
+            _ if !is_prepared && self.file.packages.is_some() => Some(Action::InstallPackages),
             _ if !is_prepared => Some(Action::Prepare),
             // `node prepare` refuses to replace the programs of a host that has begun to join.
             Some(lacks) if !lacks.unexplained.is_empty() => {
@@ -300,7 +316,7 @@ impl<'a> View<'a> {
             Some(lacks) if !lacks.images.is_empty() => Some(Action::AddImages),
             _ => None,
         };
-        Ok(supply.into_iter().chain([becomes]).collect())
+        supply.into_iter().chain([becomes]).collect()
     }
 
     /// Returns the step that updates the labels and taints of an existing node.

@@ -10,13 +10,14 @@ use serde_json::{Value, json};
 use super::{BackupWish, Choice, Course, Data, Remains, Restore, RestoreWish};
 use crate::FleetError;
 use crate::agent::Question;
-use crate::apply::{Site, Supply, UNUSED_TOKEN, documents};
+use crate::apply::{Site, UNUSED_TOKEN, documents};
 use crate::connection::{Connection, Upload};
 use crate::file::Role;
 use crate::hosts::all;
 use crate::parallel::in_parallel;
 use crate::plan::{Action, Plan, Step};
 use crate::run::{HostEvent, PARALLEL_STEPS};
+use crate::supply::Supplies;
 
 /// A backup on this machine.
 pub struct RestoreSource {
@@ -44,7 +45,7 @@ pub struct RestoreOrder<'a> {
     /// The hosts that are declared gone.
     pub gone: &'a [String],
     /// The bundles that hosts need, by their processor.
-    pub bundles: &'a BTreeMap<&'static str, Supply>,
+    pub supplies: &'a Supplies,
     /// Receives the events, each with the name of its host.
     pub on_event: &'a (dyn Fn(&str, HostEvent<'_>) + Sync),
 }
@@ -176,19 +177,21 @@ impl Restore<'_> {
     fn perform(&self, order: RestoreOrder<'_>, action: Action, site: Site<'_>) -> Result<Value, FleetError> {
         let (fleet, node) = (self.nodes, site.connection);
         let operate = |words: &[&str]| node.operate(words, &[], site.event);
-        let done = match (action, order.bundles.get(node.processor)) {
-            (Action::Prepare, Some(bundle)) => fleet.prepare(site, bundle),
-            (Action::AddImages, Some(bundle)) => fleet.add_images(site, bundle, false),
-            (Action::StartProxy, _) => fleet.start_proxy(site, &order.plan.api_servers),
-            (Action::SetAside, _) => {
+        let done = match action {
+            Action::Prepare | Action::InstallPackages | Action::InstallRuntime => {
+                fleet.install(site, action, order.supplies)
+            }
+            Action::AddImages => fleet.add_images(site, order.supplies.of(action, site)?, false),
+            Action::StartProxy => fleet.start_proxy(site, &order.plan.api_servers),
+            Action::SetAside => {
                 self.save(&site.host.name, &RestoreRecord { is_past_return: true, ..order.record() })?;
                 let former: Value = node.query(&Question::Member(MemberOrder::SetAside))?;
                 return Ok(json!({ "oldData": former }));
             }
-            (Action::Reset, _) => fleet.reset(site),
-            (Action::Halt, _) => node.query(&Question::Member(MemberOrder::Halt)),
-            (Action::Start, _) => node.query(&Question::Member(MemberOrder::StartAndWait)),
-            (Action::Restore, _) => {
+            Action::Reset => fleet.reset(site),
+            Action::Halt => node.query(&Question::Member(MemberOrder::Halt)),
+            Action::Start => node.query(&Question::Member(MemberOrder::StartAndWait)),
+            Action::Restore => {
                 let force = (order.wish.choice == Choice::Force).then_some("--force");
                 return with_copy(order, node, |copy, key| {
                     operate(
@@ -196,8 +199,8 @@ impl Restore<'_> {
                     )
                 });
             }
-            (Action::Recover, _) => return operate(&["etcd", "recover", "--yes"]),
-            (Action::Rejoin, _) => {
+            Action::Recover => return operate(&["etcd", "recover", "--yes"]),
+            Action::Rejoin => {
                 let first = order.course.first(order.remains).and_then(|host| order.remains.member(host));
                 return operate(&[
                     "etcd",
@@ -208,15 +211,15 @@ impl Restore<'_> {
                 ]);
             }
             // `etcd restore` has given its own node the keys of the backup.
-            (Action::Reconcile, _) if order.source.is_none() => return operate(&["etcd", "reconcile"]),
-            (Action::Reconcile, _) => {
+            Action::Reconcile if order.source.is_none() => return operate(&["etcd", "reconcile"]),
+            Action::Reconcile => {
                 return with_copy(order, node, |copy, key| {
                     operate(&["etcd", "reconcile", "--pki", copy, "--key-file", key])
                 });
             }
-            (Action::Refound, _) => return self.refound(order, site),
-            (Action::ForgetLost, _) => self.forget_lost(order, site),
-            (action, _) => fleet.set_feature(site, action),
+            Action::Refound => return self.refound(order, site),
+            Action::ForgetLost => self.forget_lost(order, site),
+            action => fleet.set_feature(site, action),
         };
         done.map(|()| Value::Null)
     }

@@ -19,6 +19,7 @@ mod stages;
 mod status;
 mod still_needed;
 mod story;
+mod supplies;
 
 use std::env::current_exe;
 use std::io::stdin;
@@ -158,14 +159,14 @@ fn programs() -> Result<Programs, Failure> {
     programs.map_err(|e| Failure::of(&e))
 }
 
-/// Connects to all hosts and compares them with the file.
+/// Compares the hosts with their file.
 fn compare<'f>(
     command: &Command<'_>,
     path: &Path,
-    file: &'f ClusterFile,
+    arrival: Arrival<'f>,
 ) -> Result<(Fleet<'f>, FleetState, Plan), Failure> {
     let failed = |e: FleetError| Failure::of(&e);
-    let arrival = connect(command, file)?;
+    let file = arrival.fleet.file;
     // Validate only for a new cluster: a running one already works with its settings, even if they would be rejected
     // today.
     if !arrival.hosts.values().any(|(found, _)| found.node.is_some()) {

@@ -2,11 +2,18 @@ apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 kubernetesVersion: v1.37.0
 
-# Installs Kubernetes on the hosts: `kubewright bundle create` makes it. Leave it out if the hosts have everything.
+# Upgrades containerd on all nodes.
+# containerdVersion: 2.3.9
+
+# Installs new hosts from packages, in place of a bundle. Write {} for the public repository.
+# packages: {repository: https://mirror.example.com/kubernetes, repositoryKey: mirror.asc}
+
+# For hosts without Internet access: `kubewright bundle create` makes it. Without it, nodes that have packages are upgraded by them, and
+# everything else is downloaded.
 # For hosts with different processors, name one for each: [kubernetes-v1.37.0-amd64.bundle, kubernetes-v1.37.0-arm64.bundle]
 bundle: kubernetes-v1.37.0-amd64.bundle
 
-# For a cluster that is several minor versions behind: the bundles of the versions between.
+# With a bundle, for a cluster that is several minor versions behind: the bundles of the versions between.
 upgradeThrough: []
 
 # Where all API servers are reached. proxy: every node has a proxy to all of them. {virtualAddress: 10.0.0.100}: an address that moves

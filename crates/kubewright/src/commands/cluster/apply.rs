@@ -1,28 +1,24 @@
 //! `cluster apply`: brings the hosts in line with the cluster file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use bundle::Verified;
 use fleet::FleetError;
-use fleet::apply::Supply;
 use fleet::batches::Batches;
-use fleet::connection::Upload;
 use fleet::file::{CA, ClusterFile};
-use fleet::hosts::Fleet;
+use fleet::hosts::{Arrival, Fleet};
 use fleet::plan::{Action, FleetState, Plan, Step, plan};
 use fleet::run::{HostEvent, Order, RunSummary};
 use host::{Code, ShellWord};
-use kubeadm::actions::bundled::{Pin, verify};
 use kubeadm::situation::{Condition, Remark};
 use lifecycle::sandbox::Verdict;
 use serde_json::Value;
 
 use super::plan::{KIND, all_is_well};
 use super::record::{forget_identity, keep_identity, keep_uid};
-use super::stages::stages;
+use super::stages::{Stages, stages};
 use super::story::Story;
-use super::{Command, Failure, batches, compare, confirm, file, holder, usage, waits};
+use super::{Command, Failure, batches, compare, confirm, connect, file, holder, supplies, usage, waits};
 use crate::cli::names;
 use crate::commands::verdict;
 
@@ -34,7 +30,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     if takes_over && file.backup.is_none() {
         return Err(usage(format!("{} has no field backup", path.display()), "leave out --take-over"));
     }
-    let stages = stages(command, &file)?;
+    let Stages { before, mut arrival } = stages(command, &file)?;
+    let stages: Vec<&ClusterFile> = before.iter().chain([&file]).collect();
     for (number, stage) in stages.iter().enumerate() {
         let then = stages.iter().skip(number + 1).map(|stage| stage.kubernetes_version.clone()).collect();
         // The first plan lists the later versions, so its confirmation covers them.
@@ -45,7 +42,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
             then,
             scope: if takes_over { Scope::TakeOver } else { Scope::File },
         };
-        command.report("", carry_out(command, &path, stage, agreement, batches)?);
+        let arrival = arrival.take().map_or_else(|| connect(command, stage), Ok)?;
+        command.report("", carry_out(command, &path, arrival, agreement, batches)?);
     }
     Ok(())
 }
@@ -88,11 +86,12 @@ impl Agreement {
 pub(super) fn carry_out(
     command: &Command<'_>,
     path: &Path,
-    file: &ClusterFile,
+    arrival: Arrival<'_>,
     agreement: Agreement,
     batches: Option<Batches>,
 ) -> Result<Value, Failure> {
-    let (fleet, seen, mut shown) = compare(command, path, file)?;
+    let file = arrival.fleet.file;
+    let (fleet, seen, mut shown) = compare(command, path, arrival)?;
     let Agreement { plan: agreed, is_confirmed, then, scope } = agreement;
     refuse_others(path, &shown, &scope)?;
     shown.then = then;
@@ -138,15 +137,17 @@ pub(super) fn carry_out(
         return story.end(file, &shown, RunSummary::default(), "");
     }
     // Verify the bundles now, so that a missing one does not stop the run halfway.
-    let bundles = supplies(command, file, &seen, &shown)?;
+    let named = supplies::named(command, file, &seen, &shown)?;
     try_files(command, &fleet, &shown, agreed.is_some() || is_confirmed)?;
     if agreed.is_none() && !is_confirmed {
         confirm(command)?;
     }
+    let supplies = supplies::complete(command, file, &seen, &shown, named)?;
     let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
     // Plan again under the lock, because others may have changed the hosts since the user agreed.
     let seen = fleet.look(&seen, waits).map_err(failed)?;
     let mut current = plan(file, &seen).map_err(failed)?;
+    current.then.clone_from(&shown.then);
     if scope == Scope::TakeOver {
         current.take_over(file);
     }
@@ -160,7 +161,7 @@ pub(super) fn carry_out(
         forget_identity(command, path)?;
     }
     let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
-    let order = Order { plan: &current, bundles: &bundles, batches, holder: &holder, on_event: &on_event };
+    let order = Order { plan: &current, supplies: &supplies, batches, holder: &holder, on_event: &on_event };
     let outcome = story.follow(|| fleet.apply(order));
     let founder = outcome.done.iter().find(is_init).map(|step| &step.host);
     identify(command, path, file, &fleet, founder.or(current.member.as_ref()).filter(|_| !is_restore));
@@ -222,10 +223,26 @@ pub(super) fn identify(
 
 /// Fails if the plan would change or remove nodes outside the scope that the user agreed to.
 fn refuse_others(path: &Path, plan: &Plan, scope: &Scope) -> Result<(), Failure> {
-    use Action::{AddImages, Init, Join, JoinControlPlane, Prepare, SizeAddons, StartProxy, Uncordon};
+    use Action::{
+        AddImages, Init, InstallPackages, InstallRuntime, Join, JoinControlPlane, Prepare, SizeAddons,
+        StartProxy, Uncordon,
+    };
     let is_agreed = |step: &&Step| match scope {
         Scope::File | Scope::TakeOver | Scope::Restore => true,
-        _ if [Prepare, StartProxy, Init, JoinControlPlane, Join, Uncordon].contains(&step.action) => true,
+        _ if [
+            Prepare,
+            InstallPackages,
+            InstallRuntime,
+            StartProxy,
+            Init,
+            JoinControlPlane,
+            Join,
+            Uncordon,
+        ]
+        .contains(&step.action) =>
+        {
+            true
+        }
         _ if ([AddImages, SizeAddons].contains(&step.action) || step.action.is_of_feature())
             && plan.creates_node(&step.host) =>
         {
@@ -265,34 +282,4 @@ fn agreed(command: &Command<'_>) -> Result<Option<Plan>, Failure> {
         return Err(invalid(format!("it is not of the kind {KIND}")));
     }
     serde_json::from_value(found).map(Some).map_err(|e| invalid(e.to_string()))
-}
-
-/// The bundles that the steps of a plan need, by processor.
-pub(super) fn supplies(
-    command: &Command<'_>,
-    file: &ClusterFile,
-    seen: &FleetState,
-    plan: &Plan,
-) -> Result<BTreeMap<&'static str, Supply>, Failure> {
-    let steps = plan.steps.iter().filter(|step| step.action.needs_bundle());
-    let processors: BTreeSet<&str> =
-        steps.filter_map(|step| seen.processors.get(&step.host).copied()).collect();
-    let bundles = processors
-        .into_iter()
-        .filter_map(|processor| Some((processor, file.bundle.for_processor(processor)?)));
-    bundles.map(|(processor, bundle)| Ok((processor, supply(command, &bundle.path, file)?))).collect()
-}
-
-/// Verifies a bundle, and checks that it has the Kubernetes version of the cluster file.
-fn supply(command: &Command<'_>, path: &Path, file: &ClusterFile) -> Result<Supply, Failure> {
-    let Verified { manifest, digest } =
-        verify(command.context.host, path, &Pin::Unpinned).map_err(|e| Failure::of(&e))?;
-    let (found, wanted) = (&manifest.kubernetes_version, &file.kubernetes_version);
-    if found != wanted {
-        let message = format!("{} has Kubernetes {found}, and the file asks for {wanted}", path.display());
-        let help = format!("kubewright bundle create --kubernetes-version {wanted}");
-        return Err(Failure::invalid(Code("cluster.usage"), message, Some(help)));
-    }
-    let file = Upload::new(path).map_err(|e| Failure::of(&e))?;
-    Ok(Supply { file, digest: format!("sha256:{digest}"), contents: manifest.into() })
 }

@@ -31,7 +31,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let only = command.invocation.flags.list(names::ONLY);
     refuse_empty(command, names::ONLY, only.is_empty())?;
     let (path, file) = file(command)?;
-    let (fleet, seen, mut plan) = compare(command, &path, &file)?;
+    let (fleet, seen, mut plan) = compare(command, &path, super::connect(command, &file)?)?;
     keep_only(&mut plan.edits, &only)?;
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
     let document = Document::own_kind(

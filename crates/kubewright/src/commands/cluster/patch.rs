@@ -1,6 +1,6 @@
 //! `cluster patch`: the distribution's updates, or a command, on one node after the other.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -9,6 +9,7 @@ use fleet::file::{ClusterFile, State};
 use fleet::hosts::{Arrival, Fleet};
 use fleet::plan::FleetState;
 use fleet::run::{HostEvent, Order};
+use fleet::supply::Supplies;
 use lifecycle::node::patch::RETURN_TIMEOUT;
 use serde_json::json;
 
@@ -60,7 +61,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
     let run = Order {
         plan: &work.plan,
-        bundles: &BTreeMap::new(),
+        supplies: &Supplies::default(),
         batches: None,
         holder: &holder,
         on_event: &on_event,

@@ -6,9 +6,10 @@ use fleet::plan::{Action, Basis, Edited, Foreign, Note, Plan, Step};
 use kubeadm::situation::Summary;
 use lifecycle::node::KnownNode;
 use lifecycle::node::drift::Edit;
+use lifecycle::node::runtime_upgrade::{CHANGES_OF_CONTAINERD_2, leaves_containerd_1};
 
-use super::stages::stages;
-use super::{Command, Failure, compare, file};
+use super::stages::{Stages, stages};
+use super::{Command, Failure, compare, connect, file};
 use crate::commands::format::format;
 use crate::render::document::Document;
 use crate::render::{self, table};
@@ -23,9 +24,10 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let (path, file) = file(command)?;
     // An upgrade across several minor versions has one stage for each. Only the first stage is planned in detail.
-    let stages = stages(command, &file)?;
-    let (_, _, mut plan) = compare(command, &path, stages.first().unwrap_or(&file))?;
-    plan.then = stages.iter().skip(1).map(|stage| stage.kubernetes_version.clone()).collect();
+    let Stages { before, arrival } = stages(command, &file)?;
+    let arrival = arrival.map_or_else(|| connect(command, before.first().unwrap_or(&file)), Ok)?;
+    let (_, _, mut plan) = compare(command, &path, arrival)?;
+    plan.then = before.iter().chain([&file]).skip(1).map(|stage| stage.kubernetes_version.clone()).collect();
     let rendered = format.render(&[document(&plan)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&file, &plan)));
     Ok(())
@@ -152,6 +154,14 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
     }
     if !plan.then.is_empty() {
         text.push_str(&format!("then all nodes get {}\n", plan.then.join(", then ")));
+    }
+    let runtimes =
+        plan.steps.iter().filter(|step| step.action == Action::UpgradeRuntime).flat_map(|step| &step.changes);
+    if runtimes
+        .filter_map(|it| it.from.as_deref().zip(it.to.as_deref()))
+        .any(|(from, to)| leaves_containerd_1(from, to))
+    {
+        text.push_str(&format!("\nnote: {CHANGES_OF_CONTAINERD_2}\n"));
     }
     if !plan.forgotten.is_empty() {
         text.push_str(

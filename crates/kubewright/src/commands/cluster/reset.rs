@@ -1,10 +1,9 @@
 //! `cluster reset`: deletes a whole cluster.
 
-use std::collections::BTreeMap;
-
 use fleet::FleetError;
 use fleet::plan::{FleetState, teardown};
 use fleet::run::{HostEvent, Order, RunSummary};
+use fleet::supply::Supplies;
 
 use super::record::forget_identity;
 use super::still_needed::refuse_half;
@@ -51,7 +50,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
     let order = Order {
         plan: &current,
-        bundles: &BTreeMap::new(),
+        supplies: &Supplies::default(),
         batches: None,
         holder: &holder,
         on_event: &on_event,

@@ -22,9 +22,9 @@ use serde_json::json;
 
 use self::fetch::fetch;
 use self::texts::Ending;
-use super::apply::{Agreement, Scope, carry_out, identify, supplies};
+use super::apply::{Agreement, Scope, carry_out, identify};
 use super::story::Story;
-use super::{Command, Failure, Output, connect, file, holder, refuse_empty, usage, waits};
+use super::{Command, Failure, Output, connect, file, holder, refuse_empty, supplies, usage, waits};
 use crate::cli::names;
 use crate::render::{self, table};
 
@@ -68,12 +68,13 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     let (plan, state) = restore.plan(&remains, &course).map_err(failed)?;
     // Verify the bundles now, so that a missing one does not stop the run halfway.
-    let bundles = supplies(command, &file, &state, &plan)?;
+    let named = supplies::named(command, &file, &state, &plan)?;
     let story = Story::begin(command, &everyone);
     if !plan.steps.is_empty() {
         story.planned(&everyone, &plan);
     }
     confirm(command, &texts::consequences(&file, fetched.as_ref(), &course, (&gone, &wish)))?;
+    let supplies = supplies::complete(command, &file, &state, &plan, named)?;
 
     let holds = hold(command, &restore, &remains, &wish)?;
     // The question may have been open for long.
@@ -94,7 +95,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         wish: &wish,
         source,
         gone: &gone,
-        bundles: &bundles,
+        supplies: &supplies,
         on_event: &on_event,
     };
     let former = story.follow(|| restore.carry_out(order)).map_err(|e| again(failed(e), AGAIN))?;
@@ -148,7 +149,13 @@ fn finish(
     }
     // No host's return may depend on the target.
     let without_backups = ClusterFile { backup: None, ..file.clone() };
-    let report = carry_out(command, &wish.path, &without_backups, Agreement::given(Scope::Restore), None)?;
+    let report = carry_out(
+        command,
+        &wish.path,
+        connect(command, &without_backups)?,
+        Agreement::given(Scope::Restore),
+        None,
+    )?;
     let etcd_file = file.of_etcd_hosts();
     let (nodes, etcd) = (reach(command, file)?, reach(command, &etcd_file)?);
     let restore = Restore { nodes: &nodes.fleet, etcd: &etcd.fleet };

@@ -1,15 +1,48 @@
 //! Splits an upgrade across several minor versions into one stage for each version.
 
 use cluster::api::version::KubernetesVersion;
+use cluster::release::Release;
 use fleet::file::{Bundles, ClusterFile, State};
-use fleet::plan::{FleetState, oldest};
+use fleet::hosts::Arrival;
+use fleet::plan::{FleetState, minor_versions_before, oldest};
 use host::Code;
 use kubeadm::actions::bundled::manifest;
 
-use super::{Command, Failure, connect, waits};
+use super::{Command, Failure, connect, usage, waits};
 
-/// Returns the cluster files to apply, in order. The last one is the user's own.
-pub(super) fn stages(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<ClusterFile>, Failure> {
+/// The way to the user's cluster file.
+pub(super) struct Stages<'f> {
+    /// The cluster files to apply before it, in order.
+    pub before: Vec<ClusterFile>,
+    /// The connections for the user's file, if they are open and no stage comes before it.
+    pub arrival: Option<Arrival<'f>>,
+}
+
+/// Finds the stages: those of the named bundles, or else one for each minor version that the nodes would leave out.
+pub(super) fn stages<'f>(command: &Command<'_>, file: &'f ClusterFile) -> Result<Stages<'f>, Failure> {
+    if !file.bundle.0.is_empty() || !file.upgrade_through.is_empty() {
+        return Ok(Stages { before: of_bundles(command, file)?, arrival: None });
+    }
+    let arrival = connect(command, file)?;
+    let target = file.kubernetes_version.parse().map_or(0, |version: KubernetesVersion| version.minor);
+    let mut before = Vec::new();
+    for (minor, begun) in minor_versions_before(&arrival.hosts, target) {
+        let known = &Release::nearest(minor).version;
+        if known.minor != minor {
+            let message = format!(
+                "the upgrade to {} leads through v1.{minor}, which is not supported",
+                file.kubernetes_version
+            );
+            return Err(usage(message, "see which versions this release supports: kubewright version"));
+        }
+        let offered = || arrival.newest_package(minor).map_err(|e| Failure::of(&e));
+        let version = begun.map_or_else(offered, |begun| Ok(Some(begun)))?.unwrap_or_else(|| known.clone());
+        before.push(ClusterFile { kubernetes_version: format!("v{version}"), ..file.clone() });
+    }
+    Ok(Stages { arrival: before.is_empty().then_some(arrival), before })
+}
+
+fn of_bundles(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<ClusterFile>, Failure> {
     let target: Option<KubernetesVersion> = file.kubernetes_version.parse().ok();
     let mut between = Vec::new();
     for bundle in &file.upgrade_through {
@@ -25,7 +58,7 @@ pub(super) fn stages(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<Cl
         between.push((parsed, version, bundle));
     }
     if between.is_empty() {
-        return Ok(vec![file.clone()]);
+        return Ok(Vec::new());
     }
     between.sort_by(|(a, ..), (b, ..)| a.precedence(b));
     let (_, seen) = connect(command, file)?.complete(waits).map_err(|e| Failure::of(&e))?;
@@ -42,9 +75,12 @@ pub(super) fn stages(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<Cl
             }),
         }
     }
-    stages.push(file.clone());
-    if stages.len() > 1 {
-        stages.iter().try_for_each(|stage| require_bundles(stage, &seen))?;
+    if !stages.is_empty() {
+        stages
+            .iter()
+            .chain([file])
+            .filter(|stage| !stage.bundle.0.is_empty())
+            .try_for_each(|stage| require_bundles(stage, &seen))?;
     }
     Ok(stages)
 }

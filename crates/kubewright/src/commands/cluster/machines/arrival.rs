@@ -239,7 +239,7 @@ pub(super) fn admit(
     if hosts.values().all(|(facts, _)| facts.node.is_none()) {
         file.check_pod_range(&record.path, later.len()).map_err(failed)?;
     }
-    carry_out(command, &record.path, &file, Agreement::given(Scope::Arriving), batches)
+    carry_out(command, &record.path, connect(command, &file)?, Agreement::given(Scope::Arriving), batches)
 }
 
 fn unwritten(path: &Path, machines: &[Machine]) -> Failure {

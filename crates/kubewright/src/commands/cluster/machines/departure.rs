@@ -10,7 +10,7 @@ use super::{agree, beyond, existing, failed, names_of, open, unnamed};
 use crate::cli::names;
 use crate::commands::cluster::apply::{Agreement, Scope, carry_out};
 use crate::commands::cluster::record::{Record, by_hand};
-use crate::commands::cluster::{parse, refuse_empty};
+use crate::commands::cluster::{connect, parse, refuse_empty};
 use crate::commands::{Command, Failure};
 
 /// Deletes the machines of a zone, or all machines.
@@ -71,7 +71,8 @@ pub(super) fn dismiss(
     file.hosts.iter_mut().filter(is_going).for_each(|host| host.state = State::Absent);
     let names: Vec<String> = going.iter().map(|machine| machine.name.clone()).collect();
     let scope = Scope::Leaving(names.clone());
-    let mut report = carry_out(command, &record.path, &file, Agreement::given(scope), None)?;
+    let mut report =
+        carry_out(command, &record.path, connect(command, &file)?, Agreement::given(scope), None)?;
     delete(command, record, provider, &[going])?;
     (report["result"], report["changed"], report["deleted"]) = ("done".into(), true.into(), names.into());
     command.report(&format!("The machines are gone: {}\n", names_of(going)), report);

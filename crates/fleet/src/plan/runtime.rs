@@ -1,0 +1,84 @@
+//! Plans for the field `containerdVersion`.
+
+use kubeadm::situation::Condition;
+use lifecycle::node::own_settings::Altered;
+use lifecycle::node::runtime_upgrade::way_around;
+use upstream::containerd::{ContainerdVersion, UpgradeObstacle};
+
+use super::changes::Consequences;
+use super::{Action, FleetState, Step};
+use crate::drift::Kind;
+use crate::file::{ClusterFile, HostSpec, State};
+
+const FIELD: &str = "containerdVersion";
+
+impl Consequences {
+    /// Plans for the containerd of one host, or says why it cannot get the version of the file.
+    pub(super) fn of_runtime(
+        file: &ClusterFile,
+        seen: &FleetState,
+        host: &HostSpec,
+        is_new: bool,
+    ) -> Result<Self, String> {
+        let mut this = Self::default();
+        let found = seen.hosts.get(&host.name).filter(|_| host.state == State::Present);
+        let (Some(wanted), Some((found, _))) = (file.containerd(), found) else { return Ok(this) };
+        if seen.situations.get(&host.name).is_some_and(|summary| summary.find(Condition::Runtime).is_some()) {
+            // The version in the middle of a change means nothing, and the change has passed its checks.
+            this.steps.push(Step::new(&host.name, Action::UpgradeRuntime));
+            return Ok(this);
+        }
+        let Some(installed) = found.containerd.as_deref().and_then(ContainerdVersion::parse) else {
+            if is_new && !found.has_runtime {
+                this.steps.push(Step::new(&host.name, Action::InstallRuntime));
+            } else {
+                let message = "is not installed: the kubelet uses no containerd that systemd starts".into();
+                this.note(
+                    Some(host),
+                    FIELD,
+                    message,
+                    "upgrade the container runtime of this host as it was installed",
+                );
+            }
+            return Ok(this);
+        };
+        match installed.obstacle_to(wanted) {
+            Some(UpgradeObstacle::Older) => {
+                let help =
+                    "name the newer version in the file, or run there: kubewright node runtime rollback";
+                this.note(Some(host), FIELD, format!("stays {installed} (the file has {wanted})"), help);
+            }
+            Some(obstacle) => {
+                return Err(format!(
+                    "{}; {}",
+                    obstacle.sentence(installed, wanted),
+                    way_around(obstacle, installed)
+                ));
+            }
+            None if installed == wanted => {}
+            None if is_new => this.steps.push(Step::new(&host.name, Action::InstallRuntime)),
+            None => {
+                let change = Altered {
+                    name: "containerd".into(),
+                    from: Some(installed.to_string()),
+                    to: Some(wanted.to_string()),
+                };
+                this.steps.push(Step::new(&host.name, Action::CheckRuntime));
+                this.step(host, Action::UpgradeRuntime, Kind::Program, &[change]);
+            }
+        }
+        Ok(this)
+    }
+}
+
+/// Lets a worker node be the first to get a new containerd, because its failure costs no etcd member. The steps are sorted.
+pub(super) fn begin_with_worker(steps: &mut [Step], is_of_worker: impl Fn(&Step) -> bool) {
+    for group in steps.chunk_by_mut(|one, other| one.action == other.action) {
+        let worker =
+            group.iter().position(|step| step.action == Action::UpgradeRuntime && is_of_worker(step));
+        worker
+            .and_then(|worker| group.get_mut(..=worker))
+            .into_iter()
+            .for_each(|before| before.rotate_right(1));
+    }
+}
