@@ -21,6 +21,11 @@ pub struct GoTool {
 impl GoTool {
     /// Returns the program's path, and compiles it if it is missing.
     pub fn ensure(&self) -> Result<PathBuf, Error> {
+        self.ensure_with(&[])
+    }
+
+    /// Like [`Self::ensure`], with further flags for `go build`.
+    pub fn ensure_with(&self, flags: &[&str]) -> Result<PathBuf, Error> {
         let Self { name, module, version, folder } = self;
         let program = default_cache_dir().join("tools").join(format!("{name}-{version}")).join(name);
         if program.exists() {
@@ -32,7 +37,7 @@ impl GoTool {
         let downloaded: Value = serde_json::from_str(&told).unwrap_or_default();
         // Build inside the module: its `replace` directives apply only if it is the main module.
         let mut build = Command::new("go");
-        build.current_dir(downloaded["Dir"].as_str().unwrap_or_default()).args(["build", "-o"]);
+        build.current_dir(downloaded["Dir"].as_str().unwrap_or_default()).arg("build").args(flags).arg("-o");
         answer(build.arg(&program).arg(folder))?;
         Ok(program)
     }

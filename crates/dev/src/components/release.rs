@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use upstream::{Facts, containerd, pins};
+use upstream::{Facts, pins};
 
 /// A Kubernetes release and the versions of all that runs with it, without the leading `v`.
 #[derive(Clone, Debug)]
@@ -98,7 +98,7 @@ impl Release {
             ("{coredns}", self.coredns),
             ("{pause}", self.pause),
             ("{agnhost}", self.agnhost),
-            ("{containerd}", &containerd::LONG_TERM.to_string()),
+            ("{containerd}", pins::version("containerd")),
             ("{runc}", pins::version("runc")),
             ("{cni_plugins}", pins::version("cni-plugins")),
         ];

@@ -13,8 +13,11 @@ use std::time::Instant;
 
 use dev::components::{ComponentSet, Image};
 use serde_json::Value;
+use upstream::containerd::LONG_TERM;
+use upstream::node_files::CONTAINERD_PROGRAMS;
 
 use super::build::Target;
+use super::go_tool::GoTool;
 use super::packages::answer;
 use super::test::expect;
 use super::{BUILD, Ground, build, offline};
@@ -95,15 +98,8 @@ pub fn publish(set: &ComponentSet, place: &Path) -> Result<(), Error> {
     write(&place.join(format!("files/dl.k8s.io/release/stable-{minor}.txt")), format!("{}\n", set.version))?;
     let at = |path: &str| place.join("files").join(path.replace("{architecture}", architecture));
     copy(&set.runc, &at(RUNC))?;
-    let containerd = set.containerd.parent().unwrap_or(&set.containerd);
-    let archive =
-        upstream::pins::url("containerd", &upstream::containerd::LONG_TERM.to_string(), architecture);
+    publish_containerd(place, architecture)?;
     let plugins = set.node_layer.join("opt/cni/bin");
-    pack(
-        &at(&archive.unwrap_or_default().replace("https://", "")),
-        containerd,
-        &["--transform", "s,^,bin/,", "containerd", "containerd-shim-runc-v2", "ctr"],
-    )?;
     pack(&at(CNI_PLUGINS), &plugins, &["./bridge", "./host-local", "./loopback", "./portmap", "./ptp"])?;
     let mut pins = String::new();
     for (project, path) in [("runc", RUNC), ("cni-plugins", CNI_PLUGINS)] {
@@ -113,6 +109,28 @@ pub fn publish(set: &ComponentSet, place: &Path) -> Result<(), Error> {
     }
     write(&place.join("pins"), pins)?;
     set.images.iter().filter(|image| image.of_nodes).try_for_each(|image| publish_image(image, place))
+}
+
+/// Publishes a stand-in for the release that new hosts get: an earlier one of its line, which reports that version.
+fn publish_containerd(place: &Path, architecture: &str) -> Result<(), Error> {
+    // 2.3.9 needs the module github.com/containerd/callscreen, which not every Go module proxy has.
+    const SOURCE: &str = "v2.3.7";
+    const MODULE: &str = "github.com/containerd/containerd/v2";
+    let version = format!("-ldflags=-s -w -X {MODULE}/version.Version=v{LONG_TERM}+built-from-{SOURCE}");
+    let tree = place.join("containerd");
+    for (name, folder) in CONTAINERD_PROGRAMS.into_iter().zip([
+        "./cmd/containerd",
+        "./cmd/containerd-shim-runc-v2",
+        "./cmd/ctr",
+    ]) {
+        let tool = GoTool { name, module: MODULE, version: SOURCE, folder };
+        copy(
+            &tool.ensure_with(&["-mod=readonly", "-tags=no_btrfs", &version])?,
+            &tree.join("bin").join(name),
+        )?;
+    }
+    let url = upstream::pins::url("containerd", &LONG_TERM.to_string(), architecture).unwrap_or_default();
+    pack(&place.join("files").join(url.replace("https://", "")), &tree, &["bin"])
 }
 
 /// Extracts the configuration and the layer from an image archive.
