@@ -8,6 +8,7 @@ use std::thread;
 
 use cluster::api::schema::GoDuration;
 use cluster::artifacts::node_labels::ZONE;
+use kubeadm::situation::{Condition, Summary};
 use lifecycle::backup::Ownership;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::labels_and_taints::Marks;
@@ -349,10 +350,16 @@ impl<'a> Run<'a> {
             return self.without_member(site, || self.fleet.maintain(site, order, self.order.holder));
         }
         if step.action == Action::UpgradeRuntime {
-            self.fleet.upgrade_runtime(site, self.order.supplies.of(step.action, site)?)?;
-            // The node stays cordoned if it had the version already.
-            let uncordon = Question::Uncordon { node: step.host.clone() };
-            return self.member().map_or(Ok(()), |member| member.query(&uncordon));
+            let upgraded = self.fleet.upgrade_runtime(site, self.order.supplies.of(step.action, site)?);
+            // The node is still cordoned if it has refused, or had the version already.
+            let uncordon = || match (
+                site.connection.query::<Summary>(&Question::Situation)?.find(Condition::Runtime),
+                self.member(),
+            ) {
+                (None, Some(member)) => member.query(&Question::Uncordon { node: step.host.clone() }),
+                _ => Ok(()),
+            };
+            return upgraded.and(uncordon());
         }
         // Within one version, the control plane and the addons stay as they are.
         let phases: &[Phase] =

@@ -148,7 +148,8 @@ impl Fleet<'_> {
 
     /// Runs the checks of an upgrade of containerd. The bundle stays on the node for the upgrade.
     pub(crate) fn check_runtime(&self, site: Site<'_>, bundle: &Supply) -> Result<(), FleetError> {
-        self.run_runtime_upgrade(site, bundle, &["--dry-run"]).map(drop)
+        self.run_runtime_upgrade(site, bundle, &[vec!["--dry-run"], self.file.drain.allowed()].concat())
+            .map(drop)
     }
 
     /// Upgrades the host's containerd. Drains the node if Pods are still there.

@@ -18,6 +18,13 @@ pub fn installed(host: &dyn Observe) -> Option<(PathBuf, ContainerdVersion)> {
     Some((program, version))
 }
 
+/// Whether a program lies in a directory that belongs to the distribution's packages.
+pub fn is_of_distribution(program: &Path) -> bool {
+    ["/usr/bin", "/usr/sbin", "/bin", "/sbin"]
+        .into_iter()
+        .any(|directory| program.parent() == Some(Path::new(directory)))
+}
+
 /// Runs containerd or runc, and returns the version that it reports.
 pub fn version_of(host: &dyn Observe, program: &Path) -> Result<ContainerdVersion, HostError> {
     let answer = host.query(Query::ProgramVersion(program))?;

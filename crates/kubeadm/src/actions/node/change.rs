@@ -6,7 +6,7 @@ use cri::Limits;
 
 use super::drain::{self, Drain};
 use super::runtime_restart::{self, RestartRuntime};
-use super::sandboxes::{self, Needed};
+use super::sandboxes;
 use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
@@ -68,7 +68,9 @@ impl Act for NodeChange {
                 context.tell(Notice::from(NodeNotice::EndingPods).into());
                 // A network plugin may need remote calls to release an address.
                 let limits = Limits { call: Duration::from_secs(10), ..Limits::default() };
-                let ended = sandboxes::remove_all(run.disruption()?, cri_socket, limits, Needed::Stay).await;
+                let ended =
+                    sandboxes::remove_gracefully(run.disruption()?, cri_socket, limits, (&run.api, host))
+                        .await;
                 ended.map_err(|e| ChangeError::Refused {
                     reason: format!("some Pods cannot be stopped: {e}"),
                     help:

@@ -1,9 +1,13 @@
 //! Removes the Pod sandboxes of this host.
 
+use cluster::artifacts::static_pod::Component;
 use cri::{Limits, PodSandbox, Runtime};
 use futures_util::future::join_all;
+use host::Observe;
 
+use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::disruption::Disruption;
+use crate::actions::components::stopping::Removal;
 
 /// How many Pods of one turn are removed at once. Each removal mostly waits for processes to end.
 const AT_ONCE: usize = 8;
@@ -47,12 +51,31 @@ pub async fn remove_all(
     limits: Limits,
     needed: Needed,
 ) -> Result<(), SandboxError> {
+    remove_up_to(Turn::Etcd, &Runtime::connect(cri_socket, limits).await?, needed).await
+}
+
+/// Like [`remove_all`] with [`Needed::Stay`], on a node that stays in its cluster: the API server and etcd get the time to let
+/// their clients leave.
+pub(crate) async fn remove_gracefully(
+    disruption: &Disruption,
+    cri_socket: &str,
+    limits: Limits,
+    (api, host): (&ApiAccess, &dyn Observe),
+) -> Result<(), SandboxError> {
     let runtime = Runtime::connect(cri_socket, limits).await?;
+    remove_up_to(Turn::OnHostNetwork, &runtime, Needed::Stay).await?;
+    let components = [Component::KubeApiServer, Component::Etcd];
+    disruption.stop_in_order((&runtime, api, host), &components, |_| true, Removal::Pod).await?;
+    remove_up_to(Turn::Etcd, &runtime, Needed::Stay).await
+}
+
+async fn remove_up_to(last: Turn, runtime: &Runtime, needed: Needed) -> Result<(), SandboxError> {
     let mut sandboxes = Vec::new();
     for sandbox in runtime.pod_sandboxes().await? {
         let is_on_host_network = runtime.is_on_host_network(&sandbox.id).await.unwrap_or(false);
         sandboxes.push((turn(&sandbox, is_on_host_network), sandbox.id));
     }
+    sandboxes.retain(|(turn, _)| *turn <= last);
     sandboxes.sort_by_key(|(turn, _)| *turn);
     let mut failures = Vec::new();
     for turn in sandboxes.chunk_by(|(one, _), (next, _)| one == next) {

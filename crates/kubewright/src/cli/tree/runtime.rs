@@ -38,7 +38,7 @@ of the line with long-term support, or of the installed line if that is newer.
 Run it on one node at a time, starting with a worker node. If the command is killed, a service finishes the change."#,
 )
 .example(
-    r#"  # Run the checks, and show what would change
+    r#"  # Download it, run the checks, and show what would change
   {program} node runtime upgrade --dry-run
 
   {program} node runtime upgrade 2.3.9"#,

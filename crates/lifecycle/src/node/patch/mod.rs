@@ -116,6 +116,7 @@ pub async fn look(context: Context<'_>, order: &Order) -> Result<Prospect, Patch
     let RebootNeed { is_owed, mut remarks } = RebootNeed::observe(host)?;
     let is_needed = updates.has_kernel() || is_owed || owes_reboot(context, failed)?;
     remarks.extend(updates::remark_on_sources(host)?.filter(|_| !has_command));
+    remarks.extend(updates.remark_on_runtime(host));
     // Any update or command can ask for a reboot.
     if order.reboot.is_due(is_needed || has_command || !updates.chosen.is_empty()) {
         remarks.extend(

@@ -7,13 +7,14 @@ use host::service::Query;
 use host::{HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::packages::lock;
+use kubeadm::observed::containerd::{self, is_of_distribution};
 use kubeadm::observed::distribution::Distribution;
+use kubeadm::observed::packages::KUBERNETES;
 use serde::{Deserialize, Serialize};
 
 use super::PatchError;
 use crate::node::NodeError;
 use crate::node::prepare::effect::apt_sources;
-use kubeadm::observed::packages::KUBERNETES;
 
 /// It comes with Kubernetes, as do all packages whose names begin with `kubernetes`.
 const CRICTL: &str = "cri-tools";
@@ -83,6 +84,16 @@ impl Updates {
 
     pub fn has_kernel(&self) -> bool {
         self.chosen.iter().any(|update| KERNELS.iter().any(|kernel| update.name.starts_with(kernel)))
+    }
+
+    /// Says if the updates of a container runtime change nothing, because its service starts another program.
+    pub(super) fn remark_on_runtime(&self, host: &dyn Observe) -> Option<String> {
+        self.chosen.iter().find(|update| RUNTIMES.contains(&update.name.as_str()))?;
+        let (program, _) = containerd::installed(host).filter(|(program, _)| !is_of_distribution(program))?;
+        Some(format!(
+            "{} comes from no package, and stays; to upgrade it and runc: kubewright node runtime upgrade",
+            program.display()
+        ))
     }
 
     /// Also completes what an earlier run has left half installed.

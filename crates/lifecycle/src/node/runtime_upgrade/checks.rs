@@ -20,6 +20,8 @@ use super::switch::{Side, Slot, Switch, SwitchedFile, WantedFile};
 use super::{RuntimeError, RuntimeSource};
 use crate::node::prepare::{sign_of_node, sign_of_use};
 
+const BY_HAND: &str = "upgrade the container runtime as it was installed";
+
 /// The containerd that serves this host's kubelet.
 pub(super) struct Present {
     service: Service,
@@ -44,35 +46,44 @@ pub fn installed_version(host: &dyn Observe) -> Option<ContainerdVersion> {
 impl Present {
     /// Fails unless a running containerd serves only the kubelet.
     pub async fn observe(host: &dyn Observe) -> Result<Self, RuntimeError> {
-        if host.service_manager() != Some(ServiceManager::Systemd) {
-            return Err(HostError::NoServiceManager.into());
-        }
-        let by_hand = "upgrade the container runtime as it was installed";
         let runtime =
             Runtime::connect(&KubeletSettings::observe(host).cri_socket(host), Limits::default()).await?;
         let running = runtime.version().await?;
         if running.name != NAME {
-            return Err(RuntimeError::refused(format!("the kubelet uses {}", running.name), by_hand));
+            return Err(RuntimeError::refused(format!("the kubelet uses {}", running.name), BY_HAND));
+        }
+        let present = Self::on_disk(host)?;
+        if ContainerdVersion::parse(&running.version) != Some(present.version) {
+            let reason = format!(
+                "containerd {} runs, but {} is {}",
+                running.version,
+                present.program.display(),
+                present.version
+            );
+            return Err(RuntimeError::refused(reason, "restart it first: systemctl restart containerd"));
+        }
+        Ok(present)
+    }
+
+    /// Like [`Self::observe`], for a containerd that need not run.
+    pub fn on_disk(host: &dyn Observe) -> Result<Self, RuntimeError> {
+        if host.service_manager() != Some(ServiceManager::Systemd) {
+            return Err(HostError::NoServiceManager.into());
         }
         let (Some(service), Some((program, version))) =
             (Service::observe(host, NAME), containerd::installed(host))
         else {
             return Err(RuntimeError::refused(
                 "containerd.service does not show which program it starts",
-                by_hand,
+                BY_HAND,
             ));
         };
-        if ContainerdVersion::parse(&running.version) != Some(version) {
-            let reason =
-                format!("containerd {} runs, but {} is {version}", running.version, program.display());
-            return Err(RuntimeError::refused(reason, "restart it first: systemctl restart containerd"));
-        }
         if is_active(host, "docker")? {
             let help = "upgrade containerd together with Docker's packages, or stop Docker for good: systemctl disable --now docker.socket docker";
             return Err(RuntimeError::refused("Docker Engine runs on this host, and depends on it", help));
         }
         if sign_of_node(host)?.is_none() && sign_of_use(host)?.is_some() {
-            return Err(RuntimeError::refused("this host runs an etcd member, and is no node", by_hand));
+            return Err(RuntimeError::refused("this host runs an etcd member, and is no node", BY_HAND));
         }
         Ok(Self { service, program, version })
     }
@@ -102,18 +113,22 @@ impl Present {
         wanted.extend(placement.units);
         let mut files = stage(context, &wanted)?;
         let to = version_of(host, &Switch::staged(context, &files, &program))?;
-        if let Some(present) = &placement.present_runc
-            && version_of(host, present)?
-                > version_of(host, &Switch::staged(context, &files, &placement.runc))?
-        {
+        let runc = version_of(host, &Switch::staged(context, &files, &placement.runc))?;
+        let present_runc =
+            placement.present_runc.as_deref().map(|path| version_of(host, path)).transpose()?;
+        if let Some(present) = placement.present_runc.as_ref().filter(|_| present_runc > Some(runc)) {
             context.say(format!("{} is newer than the runc of this release, and stays.", present.display()));
             wanted.retain(|(path, _)| *path != placement.runc);
             files = stage(context, &wanted)?;
         }
-        if to == self.version {
+        if to == self.version && present_runc >= Some(runc) {
             return Ok(None);
         }
-        if let Some(obstacle) = self.version.obstacle_to(to) {
+        // A host that is no node has no state that a release on the way would have to convert.
+        let is_node = sign_of_node(host)?.is_some();
+        if let Some(obstacle) =
+            self.version.obstacle_to(to).filter(|it| is_node || *it != UpgradeObstacle::TooFar)
+        {
             return Err(RuntimeError::refused(
                 obstacle.sentence(self.version, to),
                 way_around(obstacle, self.version),
@@ -144,18 +159,17 @@ impl Present {
         let (host, next) = (context.host, Switch::staged(context, &files, program));
         let to = version_of(host, &next)?;
         let config = self.service.flag(&["--config", "-c"]).map(Path::new);
-        // A rollback is checked as the upgrade that it undoes, because the newer release adds settings of its own.
-        let programs = if is_rollback { [&*next, &*self.program] } else { [&*self.program, &*next] };
-        let settings = succession::compare(host, programs, config)?.map_err(|unfit| match unfit {
-            Unfit::Effect { reason, help } => RuntimeError::refused(reason, help),
-            other => RuntimeError::refused(
-                format!("its settings cannot be compared: {other}"),
-                "correct its configuration",
-            ),
-        })?;
-        // containerd 2 tells the kubelet which driver to use.
+        let settings =
+            succession::compare(host, [&self.program, &next], config)?.map_err(|unfit| match unfit {
+                Unfit::Effect { reason, help } => RuntimeError::refused(reason, help),
+                other => RuntimeError::refused(
+                    format!("its settings cannot be compared: {other}"),
+                    "correct its configuration",
+                ),
+            })?;
+        // containerd 2 tells the kubelet which driver to use, and containerd 1 does not.
         let own_driver =
-            KubeletSettings::observe(host).cgroup_driver.filter(|_| self.version.major < to.major);
+            KubeletSettings::observe(host).cgroup_driver.filter(|_| self.version.major != to.major);
         if let Some(own) = own_driver.filter(|own| *own != settings.driver) {
             let reason = format!(
                 "the kubelet uses the cgroup driver {}, and containerd {}",

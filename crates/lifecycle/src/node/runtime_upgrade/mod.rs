@@ -70,7 +70,7 @@ pub struct RuntimeRequest {
     pub losses: Losses,
     /// The timeout for the drain.
     pub drain_limit: Duration,
-    /// Only check, and report what would change.
+    /// Only check, download, and report what would change.
     pub dry_run: bool,
 }
 
@@ -116,7 +116,7 @@ pub async fn roll_back(
     if let Some(outcome) = finish_interrupted(context, &run, request, Some(Side::Former)).await? {
         return Ok(outcome);
     }
-    let checked = Present::observe(context.host).await?.rollback(context);
+    let checked = Present::on_disk(context.host)?.rollback(context);
     replace(context, &run, discard_if_unused(context, checked, |_| true)?, request).await
 }
 
@@ -160,12 +160,13 @@ async fn replace(
         .for_each(|effect| context.tell(Event::warning(effect)));
     let begun = async {
         self_hosted::refuse::<NodeError>(context, "node runtime upgrade")?;
+        let mut replacement = Replacement::new(context, run, request.kubeconfig.as_deref()).await?;
+        let clearing = replacement.check_node(request, sandbox_image.as_deref(), switch.is_rollback).await?;
         if request.dry_run {
             return Ok(None);
         }
-        let mut replacement = Replacement::new(context, run, request.kubeconfig.as_deref()).await?;
-        replacement.clear_node(request, sandbox_image.as_deref()).await?;
-        switch.had_containers = replacement.has_containers().await?;
+        replacement.clear_node(&clearing).await?;
+        switch.had_containers = replacement.has_containers().await.unwrap_or(!switch.is_rollback);
         switch.save(context)?;
         Ok(Some(replacement))
     };

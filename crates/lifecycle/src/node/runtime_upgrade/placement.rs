@@ -7,14 +7,12 @@ use host::Observe;
 use host::commands::DEFAULT_SEARCH_PATH;
 use kubeadm::actions::bundled::layout::{APART, search_path};
 use kubeadm::actions::unit;
-use kubeadm::observed::containerd::NAME;
+use kubeadm::observed::containerd::{NAME, is_of_distribution};
 use kubeadm::observed::service::Service;
 
 use super::RuntimeError;
 use super::switch::WantedFile;
 
-/// The directories whose programs belong to the distribution.
-const OF_DISTRIBUTION: [&str; 4] = ["/usr/bin", "/usr/sbin", "/bin", "/sbin"];
 const LOCAL: &str = "/usr/local/bin";
 
 /// The places of the new programs.
@@ -33,10 +31,8 @@ impl Placement {
     /// `program` is the containerd that the service starts now.
     pub fn choose(host: &dyn Observe, service: &Service, program: &Path) -> Result<Self, RuntimeError> {
         let is_free = |file: &Path| {
-            let directory = file.parent().unwrap_or(file);
             Ok::<_, RuntimeError>(
-                !OF_DISTRIBUTION.iter().any(|it| directory == Path::new(it))
-                    && !host.is_read_only(directory)?,
+                !is_of_distribution(file) && !host.is_read_only(file.parent().unwrap_or(file))?,
             )
         };
         let search = service.environment.get("PATH").map_or(DEFAULT_SEARCH_PATH, String::as_str);

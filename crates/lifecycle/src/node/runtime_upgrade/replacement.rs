@@ -16,6 +16,7 @@ use kubeadm::actions::certificates::key_forge::KeyForge;
 use kubeadm::actions::cluster::api::ApiAccess;
 use kubeadm::actions::components::change::ComponentChange;
 use kubeadm::actions::components::disruption::Outage;
+use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::kubelet::change::KubeletChange;
 use kubeadm::actions::node::change::NodeChange;
 use kubeadm::actions::node::containerd::data_directory;
@@ -27,7 +28,7 @@ use kubeadm::observed::containerd::NAME;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::service::Service;
 use kubeadm::observed::this_node;
-use kubeadm::plan::{Plan, Step, run as carry_out};
+use kubeadm::plan::{Plan, RunError, Step, run as carry_out};
 use kubeadm::situation::records::RUNTIME;
 use kubeadm::{Context, Event};
 use pki::KeyAlgorithm;
@@ -77,13 +78,22 @@ impl<'a> Replacement<'a> {
         Ok(Self { context, run, executor, kubeconfig, settings, cri_socket, node, database: None })
     }
 
-    /// Drains the node and takes its turn. Before that, it pulls the image without which the next containerd starts no Pod.
-    pub async fn clear_node(
-        &mut self,
+    /// Returns the plan that drains the node and takes its turn, after its checks. Pulls the image without which the next
+    /// containerd starts no Pod. A rollback does without the drain if the failure that it repairs prevents one.
+    pub async fn check_node(
+        &self,
         request: &RuntimeRequest,
         sandbox_image: Option<&str>,
-    ) -> Result<(), RuntimeError> {
-        let Some(node) = self.node.clone() else { return Ok(()) };
+        is_rollback: bool,
+    ) -> Result<Plan<Change>, RuntimeError> {
+        let Some(node) = self.node.clone() else { return Ok(plan("drain", Vec::new())) };
+        let undrained = |reason: &str| {
+            self.context.tell(Event::warning(format!("the node is not drained, because {reason}")));
+            Ok(plan("drain", vec![take_turn()]))
+        };
+        if is_rollback && self.has_containers().await.is_err() {
+            return undrained("containerd does not respond");
+        }
         let drain = Drain {
             node,
             reason: Some("runtime-upgrade"),
@@ -91,7 +101,14 @@ impl<'a> Replacement<'a> {
             limit: request.drain_limit,
         };
         let plan = plan("drain", vec![Change::Node(NodeChange::Drain(drain)), take_turn()]);
-        foresee(self.context, &mut api(&self.kubeconfig), &plan).await?;
+        match foresee(self.context, &mut api(&self.kubeconfig), &plan).await {
+            Err(RunError::Step { source: ChangeError::Api { source, .. }, .. })
+                if is_rollback && !source.is_final() && this_node::has_control_plane(self.context.host) =>
+            {
+                return undrained("no API server responds");
+            }
+            checked => checked?,
+        }
         let runtime = self.runtime().await?;
         if let Some(image) = sandbox_image
             && !runtime.has_image(image).await?
@@ -101,7 +118,12 @@ impl<'a> Replacement<'a> {
                 RuntimeError::refused(reason, "import that image, or name the present one as sandbox_image in containerd's configuration")
             })?;
         }
-        Ok(carry_out(&mut self.executor, &plan, None).await?)
+        Ok(plan)
+    }
+
+    /// Carries out the plan of [`Self::check_node`].
+    pub async fn clear_node(&mut self, plan: &Plan<Change>) -> Result<(), RuntimeError> {
+        Ok(carry_out(&mut self.executor, plan, None).await?)
     }
 
     /// Takes the turn again for an interrupted run.

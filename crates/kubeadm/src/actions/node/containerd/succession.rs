@@ -12,6 +12,7 @@ use super::effect::{OLD_SHIMS, fault};
 use super::{DEFAULT, IMAGES, OLD_PLUGIN, SETTING, Unfit, parse, plugin};
 
 const REGISTRY_DIRECTORY: &str = "the directory of registries";
+const DEFAULT_REGISTRY_DIRECTORY: &str = "/etc/containerd/certs.d:/etc/docker/certs.d";
 const MIRRORS: &str = "the mirrors of ";
 const SNAPSHOTTER: &str = "the snapshotter";
 
@@ -55,9 +56,15 @@ fn compare_settings(before: &DocumentMut, after: &DocumentMut) -> Result<NextSet
     if let Some((reason, help)) = fault(after, false) {
         return refuse(reason, &help);
     }
-    if let Some((name, value)) = kept.iter().find(|(name, value)| next.get(*name) != Some(value)) {
+    // containerd 2 has a default where containerd 1 has none.
+    let is_default = |name: &str, value: &str| {
+        !has.is_split && name == REGISTRY_DIRECTORY && value == DEFAULT_REGISTRY_DIRECTORY
+    };
+    let is_lost =
+        |(name, value): &(&String, &String)| next.get(*name) != Some(value) && !is_default(name, value);
+    if let Some((name, value)) = kept.iter().find(is_lost) {
         let other = next.get(name).map_or("not be set".into(), |other| format!("be {other}"));
-        let help = "write this setting into the configuration in a form that both releases read";
+        let help = "write this setting into the configuration in a form that both releases read; containerd 1 reads only `version = 2`";
         return refuse(format!("{name} would {other} instead of {value}"), help);
     }
     if next.contains_key(REGISTRY_DIRECTORY) && next.keys().any(|name| name.starts_with(MIRRORS)) {
