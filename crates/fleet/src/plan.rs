@@ -32,6 +32,7 @@ pub use changes::Note;
 pub(crate) use changes::{NEXT_ENDPOINT, remembered_of};
 use kubeadm::situation::Summary;
 pub use overwritten::is_lost_with_upgrades;
+pub use runtime::runtime_warnings;
 pub use teardown::teardown;
 pub(crate) use teardown::{authority, is_of_cluster, only_own_nodes};
 pub use versions::{minor_versions_before, oldest};
@@ -182,6 +183,17 @@ impl Plan {
     /// Whether nodes move to another endpoint.
     pub(crate) fn switches_endpoint(&self) -> bool {
         self.steps.iter().any(|step| step.action == Action::SwitchEndpoint)
+    }
+
+    /// Notes the versions that follow this plan. Every node with packages downloads them before the first drain.
+    pub fn precede(&mut self, later: Vec<String>) {
+        let is_download = |step: &&Step| step.action == Action::DownloadUpgrade;
+        let planned: BTreeSet<String> =
+            self.steps.iter().filter(is_download).map(|step| step.host.clone()).collect();
+        let others = self.from_packages.difference(&planned).filter(|_| !later.is_empty());
+        self.steps.extend(others.map(|host| Step::new(host, Action::DownloadUpgrade)));
+        self.steps.sort_by_key(|step| step.action);
+        self.then = later;
     }
 
     /// Whether a step gives its host something from a bundle.

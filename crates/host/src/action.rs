@@ -180,7 +180,9 @@ impl Action<'_> {
             Self::RunOnce(service) => Invocation::new("systemctl", &["start", service]),
             Self::SyncJournal => Invocation::new("journalctl", &["--sync"]),
             Self::Packages(manager, action) => {
-                Invocation { inherited: PATCHING, ..manager.invocation(*action) }
+                // Otherwise needrestart restarts a new kubelet before it is this node's turn.
+                let variables = vec![("NEEDRESTART_SUSPEND".to_owned(), Secret::new("1".to_owned()))];
+                Invocation { inherited: PATCHING, variables, ..manager.invocation(*action) }
             }
             Self::Enforce(enforces) => Invocation::new("setenforce", &[if *enforces { "1" } else { "0" }]),
             Self::Relabel(files) => {

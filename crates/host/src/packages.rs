@@ -9,6 +9,7 @@ use crate::commands::Invocation;
 
 /// Makes apt wait up to 600 s for another program to release the dpkg lock.
 const APT_LOCK_TIMEOUT: &str = "DPkg::Lock::Timeout=600";
+const APT_DOWNGRADES: &str = "--allow-downgrades";
 
 /// Makes dnf see the packages that are excluded from upgrades. dnf 4 knows the first value, and dnf 5 the second.
 const DNF_WITH_EXCLUDED: &str = "--setopt=disable_excludes=all,*";
@@ -34,7 +35,7 @@ pub enum PackageManager {
 pub enum PackageAction<'a> {
     /// Updates the package index, as far as the sources can be reached.
     Refresh,
-    /// Installs packages and their dependencies, even if they are held.
+    /// Installs packages and their dependencies, even if they are held, or have a newer version than the named one.
     Install(&'a [String]),
     /// Removes packages and their configuration. rpm refuses to remove a package that others depend on. It
     /// also lists trusted keys as packages.
@@ -135,6 +136,7 @@ impl PackageManager {
             }
             (Self::Apt, A::Replace(names)) => {
                 let mut invocation = self.invocation(A::Install(names));
+                invocation.arguments.retain(|argument| argument != APT_DOWNGRADES);
                 invocation.arguments.push("--no-remove".into());
                 return invocation;
             }
@@ -164,6 +166,7 @@ impl PackageManager {
                     "--quiet",
                     "--no-install-recommends",
                     "--allow-change-held-packages",
+                    APT_DOWNGRADES,
                     "--option",
                     APT_LOCK_TIMEOUT,
                     "--option",

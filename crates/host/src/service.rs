@@ -61,6 +61,8 @@ pub enum Query<'a> {
     ClockSynchronized,
     /// The name and version of these rpm packages, one per line. An empty list means all packages.
     RpmPackages(&'a [&'a str]),
+    /// Succeeds if an rpm package owns this file.
+    RpmOwner(&'a Path),
     /// The rules of a packet filter.
     Rules(PacketFilter),
     /// `modprobe configs` makes `/proc/config.gz` readable on some kernels.
@@ -95,6 +97,7 @@ impl Query<'_> {
                 let names = if names.is_empty() { &["--all"] } else { names };
                 Invocation::new("rpm", &[&question, names].concat())
             }
+            Self::RpmOwner(path) => Invocation::new("rpm", &["--query", "--file", &path.to_string_lossy()]),
             Self::Rules(filter) => filter.list(),
             Self::KernelConfigModule => Invocation::new("modprobe", &["configs"]),
             Self::KernelConfigModuleAway => Invocation::new("modprobe", &["-r", "configs"]),
@@ -188,6 +191,7 @@ impl ServiceManager {
                 | Query::KubectlVersion
                 | Query::ClockSynchronized
                 | Query::RpmPackages(_)
+                | Query::RpmOwner(_)
                 | Query::Rules(_)
                 | Query::KernelConfigModule
                 | Query::KernelConfigModuleAway,

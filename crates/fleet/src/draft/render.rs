@@ -31,6 +31,10 @@ impl Draft {
             "To upgrade containerd on all nodes, name its version.",
             format!("# containerdVersion: {LONG_TERM}"),
         );
+        section(
+            "To install new hosts from packages of apt or dnf, in place of a bundle.",
+            "# packages: {}".into(),
+        );
         if self.exists {
             section(
                 &format!(

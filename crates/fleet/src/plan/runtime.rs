@@ -1,9 +1,11 @@
 //! Plans for the field `containerdVersion`.
 
+use std::collections::BTreeSet;
+
 use kubeadm::situation::Condition;
 use lifecycle::node::own_settings::Altered;
 use lifecycle::node::runtime_upgrade::way_around;
-use upstream::containerd::{ContainerdVersion, UpgradeObstacle};
+use upstream::containerd::{ContainerdVersion, UpgradeObstacle, VULNERABILITIES};
 
 use super::changes::Consequences;
 use super::{Action, FleetState, Step};
@@ -42,10 +44,10 @@ impl Consequences {
             }
             return Ok(this);
         };
-        match installed.obstacle_to(wanted) {
+        match installed.obstacle_to(wanted).filter(|it| !is_new || *it != UpgradeObstacle::TooFar) {
             Some(UpgradeObstacle::Older) => {
                 let help =
-                    "name the newer version in the file, or run there: kubewright node runtime rollback";
+                    &format!("containerd is never downgraded; name {} or later", installed.with_fixes());
                 this.note(Some(host), FIELD, format!("stays {installed} (the file has {wanted})"), help);
             }
             Some(obstacle) => {
@@ -69,6 +71,24 @@ impl Consequences {
         }
         Ok(this)
     }
+}
+
+/// Names the versions of containerd on the hosts that lack support or security fixes, and that the file leaves as they are.
+pub fn runtime_warnings(file: &ClusterFile, seen: &FleetState) -> Vec<String> {
+    let found =
+        seen.hosts.values().filter_map(|(found, _)| ContainerdVersion::parse(found.containerd.as_deref()?));
+    let staying: BTreeSet<_> = found.filter(|version| file.containerd() <= Some(*version)).collect();
+    let warning = |version: ContainerdVersion| {
+        let flaw = match version.major {
+            1 => "has no support any more".to_owned(),
+            _ => version.lacks_fixes().then(|| format!("lacks the fixes for {VULNERABILITIES}"))?,
+        };
+        Some(format!(
+            "containerd {version} {flaw}; to upgrade the hosts that have it, set {FIELD}: {}",
+            version.usual_successor()
+        ))
+    };
+    staying.into_iter().filter_map(warning).collect()
 }
 
 /// Lets a worker node be the first to get a new containerd, because its failure costs no etcd member. The steps are sorted.

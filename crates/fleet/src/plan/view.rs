@@ -113,6 +113,16 @@ impl<'a> View<'a> {
                         "the cluster has a node of this name on another machine; choose another name".into(),
                     );
                 }
+                let (version, has_source) = (
+                    &self.file.kubernetes_version,
+                    self.file.packages.is_some() || !self.file.bundle.0.is_empty(),
+                );
+                if found.has_packages && !found.is_prepared_for(version) && !has_source {
+                    return Err(format!(
+                        "it has packages of Kubernetes, but no container runtime with a kubelet {version}; install these, or add the \
+                         field packages"
+                    ));
+                }
                 Ok(self.creation(host, found))
             }
         }
@@ -250,7 +260,9 @@ impl<'a> View<'a> {
     /// Whether a node is upgraded by its package manager.
     pub(super) fn is_from_packages(&self, host: &HostSpec) -> bool {
         let is_packaged = |(found, _): &(HostFacts, i64)| found.has_packages && found.node.is_some();
-        self.file.bundle.0.is_empty() && self.seen.hosts.get(&host.name).is_some_and(is_packaged)
+        self.file.bundle.0.is_empty()
+            && host.state == State::Present
+            && self.seen.hosts.get(&host.name).is_some_and(is_packaged)
     }
 
     /// The unfinished operation of this kind on a node.

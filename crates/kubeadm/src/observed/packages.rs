@@ -86,6 +86,14 @@ pub fn kubelet_manager(host: &dyn Observe) -> Result<Option<PackageManager>, Hos
     Ok(PackageManager::found(host).into_iter().find(|manager| *manager != PackageManager::Apt))
 }
 
+/// Whether the kubelet of this host comes from a package, also from one with another name, such as Fedora's.
+pub fn is_kubelet_packaged(host: &dyn Observe) -> Result<bool, HostError> {
+    if kubernetes(host)?.iter().any(|package| package.name == "kubelet") {
+        return Ok(kubelet_manager(host)?.is_some());
+    }
+    Ok(host.find_program("rpm").is_some() && host.query(Query::RpmOwner(Path::new(KUBELET_PROGRAM)))?.success)
+}
+
 /// The Kubernetes version in the version of a package, such as `1.37.2-1.1` or `1.38.0~rc.0`.
 pub fn kubernetes_version(package_version: &str) -> Option<KubernetesVersion> {
     let without_epoch = package_version.split_once(':').map_or(package_version, |(_, rest)| rest);

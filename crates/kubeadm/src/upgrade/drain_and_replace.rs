@@ -21,7 +21,7 @@ use host::service::ServiceAction;
 pub(super) use windows::revive_runtime;
 
 use super::error::UpgradeError;
-use crate::Context;
+
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::ForeignKubelet;
 use crate::actions::bundled::{BundleRelease, Bundled, Package, Pin};
@@ -40,6 +40,7 @@ use crate::config::release_choice::kubelet_version;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::this_node;
 use crate::plan::{Fold, Step};
+use crate::{Context, Event};
 
 /// The phase that these steps belong to.
 const PHASE: &str = "kubelet-config";
@@ -220,7 +221,7 @@ async fn programs(
     name_what_stays(context, package, is_of_bundle)?;
     let obstacle = if is_of_bundle { package.obstacle_to_runtime(host)? } else { None };
     if let Some(obstacle) = &obstacle {
-        context.say(format!("The container runtime stays, because the bundle's {obstacle}."));
+        context.tell(Event::warning(format!("the container runtime stays, because the bundle's {obstacle}")));
     }
     let brings_runtime = is_of_bundle && obstacle.is_none();
     let mut replaced_files = Vec::new();

@@ -181,6 +181,7 @@ fn compare<'f>(
     fleet.try_ways(&seen, &plan).map_err(failed)?;
     let running = plan.member.as_ref().map(|_| &seen.cluster);
     warn(command, file.size_warnings(running, plan.unlisted.len()));
+    warn(command, fleet::plan::runtime_warnings(file, &seen));
     Ok((fleet, seen, plan))
 }
 

@@ -152,7 +152,7 @@ impl HostFacts {
             has_runtime: !cri::endpoint::listening(host).is_empty(),
             containerd: runtime_upgrade::installed_version(host).map(|version| version.to_string()),
             // If that is unknown, no bundle may replace the files. The download of the packages then reports the cause.
-            has_packages: !matches!(packages::kubelet_manager(host), Ok(None)),
+            has_packages: packages::is_kubelet_packaged(host).unwrap_or(true),
             serves_others: !is_node && serves_others(host),
             is_unsettled: is_unsettled(context),
             renews_certificates: renews_certificates(host),

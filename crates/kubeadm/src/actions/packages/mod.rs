@@ -59,7 +59,11 @@ impl PackageUpgrade {
         }
         let names = self.due(context.host)?;
         if names.is_empty() {
-            return Ok(());
+            return if packages::diverted(context.host)?.is_empty() {
+                self.check_kubelet(context.host)
+            } else {
+                Ok(())
+            };
         }
         context.tell(doing(&format!("download {}", names.join(", "))));
         let repository = self.repository(context, Index::Refreshed)?;
@@ -78,6 +82,11 @@ impl PackageUpgrade {
         }
         diversion::remove_all(context)?;
         self.hold(context)?;
+        self.check_kubelet(host)
+    }
+
+    /// Fails if the program is older than its package says, as it is after somebody has overwritten it.
+    fn check_kubelet(&self, host: &dyn Observe) -> Result<(), PackageError> {
         match kubelet_version(host) {
             Some(found) if !found.is_older_than(&self.version) => Ok(()),
             _ => Err(PackageError::OtherKubelet { version: self.version.clone() }),

@@ -9,6 +9,7 @@ use crate::actions::host::change::{HostChange, INSTALL};
 use crate::actions::packages::PackageUpgrade;
 use crate::actions::packages::error::PackageError;
 use crate::change::Change;
+use crate::config::release_choice::kubelet_version;
 use crate::observed::packages;
 use crate::observed::service::Service;
 use crate::plan::Fold;
@@ -22,7 +23,8 @@ pub(super) fn upgrade(
 ) -> Result<Option<PackageUpgrade>, PackageError> {
     let is_resumed = resumed.is_some_and(|run| run.touched.iter().any(|touch| touch.verb == INSTALL));
     let upgrade = PackageUpgrade::of(host, version.clone(), is_resumed)?;
-    Ok((is_resumed || !upgrade.is_done(host)? || runs_replaced_kubelet(host)).then_some(upgrade))
+    let is_older = kubelet_version(host).is_none_or(|found| found.is_older_than(version));
+    Ok((is_resumed || is_older || !upgrade.is_done(host)? || runs_replaced_kubelet(host)).then_some(upgrade))
 }
 
 /// Whether the running kubelet is from before its package was upgraded.
@@ -34,7 +36,7 @@ pub(super) fn runs_replaced_kubelet(host: &dyn Observe) -> bool {
 
 /// Warns if a bundle replaces files of packages, and returns the changes that tell dpkg of it. rpm has no diversions.
 pub(super) fn diversions(context: Context<'_>, mut replaced: Vec<PathBuf>) -> Result<Vec<Change>, HostError> {
-    if packages::kubelet_manager(context.host)?.is_none() {
+    if !packages::is_kubelet_packaged(context.host)? {
         return Ok(Vec::new());
     }
     let of_dpkg = packages::files_of_dpkg(context.host)?;

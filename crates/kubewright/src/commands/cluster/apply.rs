@@ -94,7 +94,7 @@ pub(super) fn carry_out(
     let (fleet, seen, mut shown) = compare(command, path, arrival)?;
     let Agreement { plan: agreed, is_confirmed, then, scope } = agreement;
     refuse_others(path, &shown, &scope)?;
-    shown.then = then;
+    shown.precede(then);
     match scope {
         Scope::TakeOver => shown.take_over(file),
         Scope::Restore => {
@@ -147,7 +147,7 @@ pub(super) fn carry_out(
     // Plan again under the lock, because others may have changed the hosts since the user agreed.
     let seen = fleet.look(&seen, waits).map_err(failed)?;
     let mut current = plan(file, &seen).map_err(failed)?;
-    current.then.clone_from(&shown.then);
+    current.precede(shown.then.clone());
     if scope == Scope::TakeOver {
         current.take_over(file);
     }

@@ -27,7 +27,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let Stages { before, arrival } = stages(command, &file)?;
     let arrival = arrival.map_or_else(|| connect(command, before.first().unwrap_or(&file)), Ok)?;
     let (_, _, mut plan) = compare(command, &path, arrival)?;
-    plan.then = before.iter().chain([&file]).skip(1).map(|stage| stage.kubernetes_version.clone()).collect();
+    plan.precede(
+        before.iter().chain([&file]).skip(1).map(|stage| stage.kubernetes_version.clone()).collect(),
+    );
     let rendered = format.render(&[document(&plan)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&file, &plan)));
     Ok(())

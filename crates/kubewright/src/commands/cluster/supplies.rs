@@ -7,7 +7,7 @@ use bundle::Verified;
 use downloads::ContainerdChoice;
 use fleet::connection::Upload;
 use fleet::file::ClusterFile;
-use fleet::plan::{FleetState, Plan, Step};
+use fleet::plan::{Action, FleetState, Plan, Step};
 use fleet::supply::{Supplies, Supply};
 use kubeadm::actions::bundled::{Pin, read_program, verify};
 use kubeadm::observed::containerd::{NAME, version_in};
@@ -34,10 +34,25 @@ pub(super) fn named(
                 format!("{} has Kubernetes {found}, and the file asks for {wanted}", bundle.path.display());
             return Err(usage(message, &format!("kubewright bundle create --kubernetes-version {wanted}")));
         }
-        let has_runtime = for_runtime.contains(processor) && {
-            let program = read_program(host, &bundle.path, &verified, NAME).map_err(|e| Failure::of(&e))?;
-            program.and_then(|program| version_in(&program)) == file.containerd()
-        };
+        let program =
+            for_runtime.contains(processor).then(|| read_program(host, &bundle.path, &verified, NAME));
+        let offered = program
+            .transpose()
+            .map_err(|e| Failure::of(&e))?
+            .flatten()
+            .and_then(|program| version_in(&program));
+        let is_installed = plan.steps.iter().any(|step| step.action == Action::Prepare);
+        if let Some(offered) = offered.filter(|offered| is_installed && Some(*offered) > file.containerd()) {
+            let message = format!(
+                "{} gives new hosts containerd {offered}, which is newer than containerdVersion",
+                bundle.path.display()
+            );
+            return Err(usage(
+                message,
+                &format!("set containerdVersion to {}, or name another bundle", offered.with_fixes()),
+            ));
+        }
+        let has_runtime = offered.is_some() && offered == file.containerd();
         let supply = supply(&bundle.path, verified)?;
         supplies.runtime.extend(has_runtime.then(|| (*processor, supply.clone())));
         supplies.kubernetes.insert(processor, supply);
