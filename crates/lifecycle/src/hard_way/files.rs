@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use cluster::artifacts::layout::KUBELET_DIR;
 use host::service::ServiceManager;
+use kubeadm::actions::bundled::layout::LOCAL_PROGRAMS;
 use kubeadm::actions::unit::{DIRECTORY, Unit};
 use serde_json::{Map, Value, json};
 
@@ -14,8 +15,6 @@ use super::worker::{CA_CERTIFICATE, KUBE_PROXY_DIR, KUBELET_KUBECONFIG, Worker};
 pub(super) const KUBELET: &str = "kubelet";
 /// The name of kube-proxy's service.
 pub(super) const KUBE_PROXY: &str = "kube-proxy";
-/// The directory for programs that do not come from a package.
-pub(super) const PROGRAMS: &str = "/usr/local/bin";
 /// The packaged drop-in for the kubelet's unit, which would start the kubelet with kubeadm's settings.
 pub(super) const DROP_IN: &str = "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf";
 
@@ -118,7 +117,7 @@ fn service(
             }
             let unit = unit
                 .section("Service")
-                .set("ExecStart", format_args!("{PROGRAMS}/{name} {arguments}"))
+                .set("ExecStart", format_args!("{LOCAL_PROGRAMS}/{name} {arguments}"))
                 .set("Restart", "on-failure")
                 .set("RestartSec", 5)
                 .section("Install")
@@ -131,7 +130,7 @@ fn service(
                 "#!/sbin/openrc-run\n\
                  description=\"{description}\"\n\
                  supervisor=supervise-daemon\n\
-                 command={PROGRAMS}/{name}\n\
+                 command={LOCAL_PROGRAMS}/{name}\n\
                  command_args=\"{arguments}\"\n\
                  respawn_delay=5\n\
                  respawn_max=0\n\

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use cluster::artifacts::kubeconfig_files::{NODE_USER_PREFIX, NODES_GROUP};
 use cluster::artifacts::layout::KUBELET_DIR;
 use host::service::ServiceManager;
+use kubeadm::actions::bundled::layout::LOCAL_PROGRAMS;
 use kubeadm::kubeconfig_user::MakeRequest;
 use pki::{ExtendedUsage, Identity};
 
@@ -14,7 +15,7 @@ use super::certificate::NewCertificate;
 use super::check::Check;
 use super::error::HardWayError;
 use super::files::{
-    DROP_IN, KUBE_PROXY, KUBELET, PROGRAMS, boot_link, kube_proxy_config, kube_proxy_service, kubelet_config,
+    DROP_IN, KUBE_PROXY, KUBELET, boot_link, kube_proxy_config, kube_proxy_service, kubelet_config,
     kubelet_service, service_file,
 };
 use super::programs::Programs;
@@ -238,8 +239,9 @@ fn place(worker: &Worker) -> Result<Vec<Action>, HardWayError> {
         install(worker.own("kubeconfig"), KUBELET_KUBECONFIG.into(), 0o600),
         install(worker.made("kube-proxy.kubeconfig"), format!("{KUBE_PROXY_DIR}/kubeconfig"), 0o600),
     ];
-    actions
-        .extend(PLACED.map(|program| install(worker.made(program), format!("{PROGRAMS}/{program}"), 0o755)));
+    actions.extend(
+        PLACED.map(|program| install(worker.made(program), format!("{LOCAL_PROGRAMS}/{program}"), 0o755)),
+    );
     Ok(actions)
 }
 
@@ -314,7 +316,7 @@ fn removed(worker: &Worker) -> Vec<PathBuf> {
         [format!("{name}.crt"), format!("{name}.key"), "kubeconfig".into(), "kubelet-config.yaml".into()];
     let in_kubelet = own.map(|file| format!("{KUBELET_DIR}/{file}"));
     let state = STATE.map(|file| format!("{KUBELET_DIR}/{file}"));
-    let programs = PLACED.map(|program| format!("{PROGRAMS}/{program}"));
+    let programs = PLACED.map(|program| format!("{LOCAL_PROGRAMS}/{program}"));
     let files = in_kubelet.into_iter().chain(state).chain(programs).chain([CA_CERTIFICATE.to_owned()]);
     let mut paths: Vec<PathBuf> = files.map(PathBuf::from).collect();
     for service in [KUBELET, KUBE_PROXY] {

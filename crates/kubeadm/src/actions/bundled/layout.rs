@@ -13,6 +13,8 @@ use crate::observed::service::Service;
 
 /// The directory for programs if `/usr` cannot be used. Image-based distributions have it in their search path.
 pub const APART: &str = "/opt/bin";
+/// The directory for programs that do not come from a package.
+pub const LOCAL_PROGRAMS: &str = "/usr/local/bin";
 
 /// The directories in which bundles have programs and units.
 const PROGRAMS: [&str; 3] = ["usr/local/bin", "usr/bin", "usr/sbin"];

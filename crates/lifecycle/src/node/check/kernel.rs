@@ -5,6 +5,7 @@ use std::path::Path;
 use cluster::artifacts::layout::SELINUX_ENFORCE;
 use host::{HostError, Observe};
 use kubeadm::observed::distribution::Family;
+use kubeadm::observed::packages::KUBELET_PROGRAM;
 use kubeadm::preflight::check::KubeletOf;
 use kubeadm::preflight::{Check, Hierarchy, hierarchy};
 
@@ -101,7 +102,6 @@ fn swap_space(look: &Look<'_>) -> Result<Fact, HostError> {
     Ok(Fact::new("swap", found).with(in_use).with(at_boot))
 }
 
-const KUBELET: &str = "/usr/bin/kubelet";
 /// The labels that Debian's SELinux policy gives to files.
 const DEBIAN_LABELS: &str = "/etc/selinux/default/contexts/files/file_contexts";
 
@@ -120,7 +120,7 @@ fn selinux(host: &dyn Observe) -> Result<Fact, HostError> {
     let confined = (mode == "enforcing" && confines_kubelet(host)?).then(|| {
         let message = "this policy confines the kubelet, which then cannot reach containerd; that begins when files are relabeled";
         Remark::new(HostReadiness::Note, message).fixed_by(format!(
-            "semanage fcontext --add --type bin_t {KUBELET} && restorecon -i {KUBELET}"
+            "semanage fcontext --add --type bin_t {KUBELET_PROGRAM} && restorecon -i {KUBELET_PROGRAM}"
         ))
     });
     Ok(Fact::new("selinux", CheckResult::Text(mode.into())).with(remark).with(confined))
@@ -133,7 +133,7 @@ fn confines_kubelet(host: &dyn Observe) -> Result<bool, HostError> {
         let labels = host.read(Path::new(path))?.unwrap_or_default();
         Ok(String::from_utf8_lossy(&labels)
             .lines()
-            .any(|line| line.split_whitespace().next() == Some(KUBELET)))
+            .any(|line| line.split_whitespace().next() == Some(KUBELET_PROGRAM)))
     };
     Ok(has_label(DEBIAN_LABELS)? && !has_label(&format!("{DEBIAN_LABELS}.local"))?)
 }

@@ -5,15 +5,13 @@ use std::path::{Path, PathBuf};
 
 use host::Observe;
 use host::commands::DEFAULT_SEARCH_PATH;
-use kubeadm::actions::bundled::layout::{APART, search_path};
+use kubeadm::actions::bundled::layout::{APART, LOCAL_PROGRAMS, search_path};
 use kubeadm::actions::unit;
 use kubeadm::observed::containerd::{NAME, is_of_distribution};
 use kubeadm::observed::service::Service;
 
 use super::RuntimeError;
 use super::switch::WantedFile;
-
-const LOCAL: &str = "/usr/local/bin";
 
 /// The places of the new programs.
 pub(super) struct Placement {
@@ -43,7 +41,7 @@ impl Placement {
             (program.parent().unwrap_or(program).to_owned(), Vec::new())
         } else {
             let directory =
-                Path::new(if host.is_read_only(Path::new("/usr/local"))? { APART } else { LOCAL });
+                Path::new(if host.is_read_only(Path::new("/usr/local"))? { APART } else { LOCAL_PROGRAMS });
             (directory.to_owned(), units(host, service, program, directory)?)
         };
         let runc = match &present_runc {
@@ -78,7 +76,7 @@ fn units(
         is_redirected |= edited != text;
         let place = if *path == service.unit {
             // containerd finds its shim and runc by its search path.
-            if directory != Path::new(LOCAL) {
+            if directory != Path::new(LOCAL_PROGRAMS) {
                 edited =
                     edited.replacen("[Service]\n", &format!("[Service]\n{}\n", search_path(directory)), 1);
             }
@@ -131,7 +129,7 @@ mod tests {
     #[test]
     fn the_files_of_a_package_stay_and_others_are_replaced() {
         let (directory, runc, units) = placed("/usr/bin/containerd", "/usr/sbin/runc");
-        assert_eq!((directory.as_str(), runc.as_str()), (LOCAL, "/usr/local/bin/runc"));
+        assert_eq!((directory.as_str(), runc.as_str()), (LOCAL_PROGRAMS, "/usr/local/bin/runc"));
         let expected = [
             (
                 "/etc/systemd/system/containerd.service",
@@ -144,6 +142,6 @@ mod tests {
         ];
         assert_eq!(units, expected.map(|(path, text)| (path.to_owned(), text.to_owned())));
         let unpacked = placed("/usr/local/bin/containerd", "/usr/local/sbin/runc");
-        assert_eq!(unpacked, (LOCAL.into(), "/usr/local/sbin/runc".into(), Vec::new()));
+        assert_eq!(unpacked, (LOCAL_PROGRAMS.into(), "/usr/local/sbin/runc".into(), Vec::new()));
     }
 }
