@@ -24,7 +24,7 @@ const ALLOWED: [&str; 16] = [
     "yes",
 ];
 /// Flags that only `kubewright` has and that may be combined with `--config`.
-const OURS: [&str; 13] = [
+const OURS: [&str; 14] = [
     "allow-new-keys",
     "network",
     "hardened",
@@ -33,6 +33,7 @@ const OURS: [&str; 13] = [
     "join-file",
     "manifest-edits",
     "bundle",
+    "packages",
     "digest",
     "delete-emptydir-data",
     "delete-unmanaged",

@@ -159,6 +159,8 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 "kubewright node drain",
                 "kubewright node patch",
                 "kubewright node remove",
+                "kubewright node runtime upgrade",
+                "kubewright node runtime rollback",
                 "kubewright node cgroup-driver migrate",
                 "kubewright pki plan",
                 "kubewright pki verify",
@@ -166,6 +168,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 "kubewright explain",
                 "kubewright man",
                 "kubewright undo",
+                "kubewright upgrade download",
                 "kubewright upgrade rehearse",
                 "kubewright upgrade continue",
                 "kubewright upgrade abort",
@@ -223,6 +226,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 ("kubewright upgrade node", "drain-timeout"),
                 ("kubewright upgrade node", "manifest-edits"),
                 ("kubewright upgrade node", "output"),
+                ("kubewright upgrade node", "packages"),
                 ("kubewright version", "sbom"),
             ]
         );
