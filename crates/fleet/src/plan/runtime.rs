@@ -66,7 +66,7 @@ impl Consequences {
                     to: Some(wanted.to_string()),
                 };
                 this.steps.push(Step::new(&host.name, Action::CheckRuntime));
-                this.step(host, Action::UpgradeRuntime, Kind::Program, &[change]);
+                this.step(host, Action::UpgradeRuntime, Kind::Setting, &[change]);
             }
         }
         Ok(this)

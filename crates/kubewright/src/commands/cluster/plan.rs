@@ -31,7 +31,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         before.iter().chain([&file]).skip(1).map(|stage| stage.kubernetes_version.clone()).collect(),
     );
     let rendered = format.render(&[document(&plan)]).map_err(|e| Failure::of(&e))?;
-    render::print(&rendered.unwrap_or_else(|| text(&file, &plan)));
+    render::print(&rendered.unwrap_or_else(|| text(before.first().unwrap_or(&file), &plan)));
     Ok(())
 }
 
@@ -155,7 +155,11 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
         );
     }
     if !plan.then.is_empty() {
-        text.push_str(&format!("then all nodes get {}\n", plan.then.join(", then ")));
+        text.push_str(&format!(
+            "then all nodes get {}\n\nnote: the steps above lead to {}\n",
+            plan.then.join(", then "),
+            file.kubernetes_version
+        ));
     }
     let runtimes =
         plan.steps.iter().filter(|step| step.action == Action::UpgradeRuntime).flat_map(|step| &step.changes);
