@@ -53,6 +53,29 @@ packages() {
     local version; version=$(version will)
     if [ -e "kubelet-$version" ] && ! cmp -s "kubelet-$version" /usr/bin/kubelet; then install "kubeadm-$version" /usr/bin/kubeadm; use_kubelet "$version"; fi
 }
+# Gives a node of 1.33 its kubelet as a package, from a repository with a directory for each minor version.
+install_from_repository() {
+    local version
+    for version in 1.33.4 1.34.3; do
+        install -D "kubelet-v$version" package/usr/bin/kubelet; mkdir -p package/DEBIAN "/srv/v${version%.*}"
+        printf 'Package: kubelet\nVersion: %s-1.1\nArchitecture: all\nMaintainer: tests\nDescription: for tests\n' $version >package/DEBIAN/control
+        dpkg-deb -Znone --build package "/srv/v${version%.*}/kubelet.deb"
+        (cd "/srv/v${version%.*}"; dpkg-deb --field kubelet.deb; echo "Filename: ./kubelet.deb"; stat -c 'Size: %s' kubelet.deb
+            echo "SHA256: $(sha256sum <kubelet.deb | cut -c-64)") >"/srv/v${version%.*}/Packages"
+    done
+    rm -f /etc/apt/sources.list.d/*; echo 'deb [trusted=yes] file:/srv/v1.33 ./' >/etc/apt/sources.list
+    apt-get update -qq; apt-get install -qq --reinstall --allow-downgrades --allow-change-held-packages kubelet; apt-mark hold kubelet
+    systemctl restart kubelet
+}
+# The later containerd is the present one with another version number.
+change_containerd() {
+    local present=$(containerd --version | cut -d' ' -f3)
+    if [ "${present##*.}" = 9 ]; then kubewright node runtime rollback --delete-unmanaged; containerd --version | not grep "$present"; return; fi
+    mkdir -p later/images later/root/usr/local/bin; cp /usr/local/bin/{containerd,containerd-shim-runc-v2,ctr,runc} later/root/usr/local/bin
+    LC_ALL=C sed -i "s/${present//./\\.}/${present%.*}.9/g" later/root/usr/local/bin/containerd*
+    kubewright bundle create --source dir:later --output later.bundle; rm -r later
+    kubewright node runtime upgrade --bundle later.bundle --delete-unmanaged; containerd --version | grep "${present%.*}.9"
+}
 # join MACHINE [PROGRAM]
 join() {
     invite "$1"; on "$1" "packages; ${2:-kubewright} join \$(cat invitation)" &>printed || { cat printed; false; }

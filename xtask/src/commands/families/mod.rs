@@ -154,7 +154,7 @@ pub fn make_packages(
     let mut shell = Command::new("sh");
     shell.arg(script).arg(nfpm.path()).arg(&packages).arg(formats).arg(crictl.unwrap_or(Path::new("")));
     for set in sets {
-        shell.arg(set.version.trim_start_matches('v')).arg(&set.node_layer);
+        shell.arg(set.version.trim_start_matches('v')).arg(&set.node_layer).arg(&set.kubeadm_reference);
     }
     answer(&mut shell)?;
     Ok(packages)

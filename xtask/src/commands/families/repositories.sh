@@ -1,8 +1,9 @@
 # Creates repositories like those of a distribution and of Kubernetes. Their packages have the real names and contents.
 # Arguments: nfpm, the output directory, the formats, crictl or an empty word, and then for each release of Kubernetes its version
-# without the "v" and the root file system of its nodes.
+# without the "v", the root file system of its nodes, and its kubeadm.
 set -eu
 nfpm=$1 result=$2 formats=$3 crictl=$4
+drop_in=usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf
 shift 4
 command -v rpmsign dpkg-scanpackages gpg >/dev/null || apt-get install --assume-yes --quiet rpm dpkg-dev gpg >/dev/null
 mkdir -p "$result"
@@ -16,7 +17,7 @@ gpg --armor --export >"$result/key.asc"
 package() {
     mkdir -p "$result/$2"
     { printf 'name: %s\nversion: %s\nrelease: 1.1\narch: amd64\nmaintainer: Packages <packages@example.com>\n' "$1" "$version"
-      printf 'description: %s, for tests\n' "$1"; cat; } >"$result/$1.yaml"
+      printf 'description: %s, for tests\ndeb: {compression: zstd}\nrpm: {compression: zstd}\n' "$1"; cat; } >"$result/$1.yaml"
     "$nfpm" package --packager "$3" --config "$result/$1.yaml" --target "$result/$2" >/dev/null
 }
 
@@ -32,6 +33,11 @@ END
 contents:
   - {src: $layer/usr/bin/kubectl, dst: /usr/bin/kubectl}
 END
+    package kubeadm "$place" "$format" <<END
+contents:
+  - {src: $kubeadm, dst: /usr/bin/kubeadm}
+  - {src: $layer/$drop_in, dst: /$drop_in}
+END
     [ -z "$crictl" ] || package cri-tools "$place" "$format" <<END
 contents:
   - {src: $crictl, dst: /usr/bin/crictl}
@@ -43,8 +49,8 @@ END
 }
 
 while [ $# -gt 0 ]; do
-    version=$1 layer=$2
-    shift 2
+    version=$1 layer=$2 kubeadm=$3
+    shift 3
     for format in $formats; do kubernetes; done
 done
 

@@ -10,6 +10,7 @@ mod dev_up;
 mod firewall;
 mod guarded;
 mod life;
+mod limits;
 mod luggage;
 mod misfortunes;
 mod objections;
@@ -118,6 +119,12 @@ const SCENARIOS: &[Scenario] = &[
         shows: "`cluster patch` boots a new kernel on a worker, and the guide's command moves it from cgroup v1 to v2",
         suites: Suites::Older,
         run: patches::kernel_and_cgroups,
+    },
+    Scenario {
+        name: "limits",
+        shows: "containerd has its OOM score, Pods have their limit of open files, and a kernel that was installed by hand gets its reboot",
+        suites: Suites::Older,
+        run: limits::of_containerd_and_kernel,
     },
     Scenario {
         name: "conformance",
