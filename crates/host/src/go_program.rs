@@ -1,7 +1,9 @@
 //! Reads the build information of a Go program without running it.
 //!
-//! Corresponds to Go's `debug/buildinfo`. The linker puts the information at the start of the writable data segment.
+//! Corresponds to Go's `debug/buildinfo`. The information lies in a writable segment: at its start if Go has linked the program, and
+//! anywhere in it if a C linker has, as for containerd.
 
+use std::ops::Range;
 use std::path::Path;
 
 use crate::{HostError, Observe};
@@ -10,8 +12,10 @@ use crate::{HostError, Observe};
 const MAGIC: &[u8] = b"\xff Go buildinf:";
 /// The header flag that says that the strings follow the header directly, as they do since Go 1.18.
 const INLINE: u8 = 2;
-/// Bytes to read from the data segment. This covers the range in which Go searches for the header, and a long module list.
-const LONGEST: usize = 1 << 17;
+/// At most this many bytes of a segment are searched.
+const LONGEST: usize = 64 << 20;
+/// The header lies at a multiple of this in the file.
+const ALIGNMENT: usize = 16;
 /// Bytes to read from the start of the file: enough for the ELF header and the program headers.
 const HEADERS: usize = 4096;
 
@@ -19,18 +23,21 @@ const HEADERS: usize = 4096;
 /// little-endian ELF file.
 pub fn build_info(host: &dyn Observe, program: &Path) -> Result<Option<String>, HostError> {
     let headers = host.read_part(program, 0, HEADERS)?;
-    let Some(offset) = writable_data(&headers) else { return Ok(None) };
-    Ok(parse(&host.read_part(program, offset, LONGEST)?))
+    for segment in writable_segments(&headers).unwrap_or_default() {
+        if let Some(information) = parse(&host.read_part(program, segment.start as u64, segment.len())?) {
+            return Ok(Some(information));
+        }
+    }
+    Ok(None)
 }
 
 /// Like [`build_info`], for a program in memory.
 pub fn build_info_in(program: &[u8]) -> Option<String> {
-    let data = program.get(usize::try_from(writable_data(program)?).ok()?..)?;
-    parse(data.get(..LONGEST).unwrap_or(data))
+    writable_segments(program)?.into_iter().find_map(|segment| parse(program.get(segment)?))
 }
 
-/// The file offset of the first writable segment of an ELF file.
-fn writable_data(headers: &[u8]) -> Option<u64> {
+/// The writable segments of an ELF file, each from an aligned offset.
+fn writable_segments(headers: &[u8]) -> Option<Vec<Range<usize>>> {
     const ELF_64_BIT_LITTLE_ENDIAN: &[u8] = b"\x7fELF\x02\x01";
     const LOADED: u64 = 1;
     const WRITABLE: u64 = 2;
@@ -39,12 +46,15 @@ fn writable_data(headers: &[u8]) -> Option<u64> {
     }
     let start = usize::try_from(number(headers, 0x20, 8)?).ok()?;
     let (size, count) = (number(headers, 0x36, 2)?, number(headers, 0x38, 2)?);
-    let mut segments =
-        (0..count).filter_map(|index| headers.get(start + usize::try_from(index * size).ok()?..));
-    let data = segments.find(|segment| {
-        number(segment, 0, 4) == Some(LOADED) && number(segment, 4, 4).is_some_and(|f| f & WRITABLE != 0)
-    })?;
-    number(data, 8, 8)
+    let segments =
+        (0..count).filter_map(|index| headers.get(start.checked_add(usize::try_from(index * size).ok()?)?..));
+    let range = |segment: &[u8]| {
+        let is_writable = number(segment, 0, 4)? == LOADED && number(segment, 4, 4)? & WRITABLE != 0;
+        let (offset, length) =
+            (usize::try_from(number(segment, 8, 8)?).ok()?, usize::try_from(number(segment, 32, 8)?).ok()?);
+        is_writable.then_some(offset - offset % ALIGNMENT..offset.checked_add(length.min(LONGEST))?)
+    };
+    Some(segments.filter_map(range).collect())
 }
 
 /// Reads a little-endian integer of `length` bytes at the offset `at`.
@@ -55,7 +65,7 @@ fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
 
 /// Returns the second of the two strings after the header. The first is the Go version.
 fn parse(data: &[u8]) -> Option<String> {
-    let start = data.windows(MAGIC.len()).position(|window| window == MAGIC)?;
+    let start = data.chunks(ALIGNMENT).position(|chunk| chunk.starts_with(MAGIC))? * ALIGNMENT;
     if data.get(start + 15)? & INLINE == 0 {
         return None;
     }
@@ -92,9 +102,22 @@ mod tests {
     }
 
     #[test]
+    fn a_c_linker_puts_the_information_far_into_its_segment() {
+        let mut program = vec![0; 1 << 20];
+        let mut put = |at: usize, bytes: &[u8]| program[at..at + bytes.len()].copy_from_slice(bytes);
+        put(0, b"\x7fELF\x02\x01");
+        // One program header at 64: loaded and writable, from 0x1008, with 0xf0000 bytes.
+        [(0x20, 64), (0x36, 56), (0x38, 1), (64, 1), (68, 6), (72, 8), (73, 0x10), (98, 0x0f)]
+            .into_iter()
+            .for_each(|(at, byte)| put(at, &[byte]));
+        put(0x50000, &[MAGIC, &[8, INLINE], &[0; 16], b"\x01g\x04info"].concat());
+        assert_eq!(build_info_in(&program).as_deref(), Some("info"));
+    }
+
+    #[test]
     fn what_is_no_program_has_no_data() {
         for bytes in [&b""[..], b"#!/bin/sh\n", b"\x7fELF\x02\x01", &[0x7f; 100]] {
-            assert_eq!(writable_data(bytes), None);
+            assert_eq!(writable_segments(bytes), None);
         }
     }
 }
