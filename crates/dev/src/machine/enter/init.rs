@@ -49,6 +49,10 @@ pub fn become_init(plan_path: &Path) -> Result<Infallible, EnterError> {
         bind(source, &inside(&plan, target))?;
     }
     change_root(&plan.root)?;
+    // On real hosts systemd does this, and Pods of network and storage plugins need it. No mount here has a peer on the host.
+    step(mount_change("/", MountPropagationFlags::SHARED | MountPropagationFlags::REC), || {
+        "make mounts shared".to_owned()
+    })?;
     // The environment tells systemd that it runs in a container, where it leaves hardware alone.
     let error = Command::new("/sbin/init")
         // Otherwise its messages from before the journal starts would go to the host's kernel log.
