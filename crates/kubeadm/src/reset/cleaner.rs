@@ -118,6 +118,9 @@ impl Interpreter for Cleaner<'_> {
             ResetChange::RemoveRules => {
                 self.warn_of(OWN, "Failed to remove firewall rules", rules::remove(host));
                 self.warn_of(OWN, "kube-proxy in IPVS mode left these behind", ipvs::remove(host));
+                let (sentences, failures) = super::plugins::remove(host);
+                sentences.into_iter().for_each(|sentence| self.context.say(format!("[reset] {sentence}")));
+                self.warn_of(OWN, "Failed to remove the data path of the Pod network", failures);
             }
             ResetChange::RemoveCgroups => {
                 self.warn_of(OWN, "Failed to remove cgroups of Pods", cgroups::remove(host));

@@ -24,7 +24,7 @@ pub(super) fn remove(host: &dyn Host) -> Vec<String> {
     };
     let addresses = device.addresses.into_iter().map(|(address, _)| address).collect();
     let servers = change(host, PacketFilter::VirtualServers, |listed| without_servers(listed, &addresses));
-    let sets = change(host, PacketFilter::IpSets, without_sets);
+    let sets = change(host, PacketFilter::IpSets, |listed| without_sets(listed, &[SETS]));
     let outcomes = [
         ("virtual servers (to remove them: ipvsadm --clear)", servers),
         ("IP sets (to remove them: ipset destroy)", sets),
@@ -34,7 +34,8 @@ pub(super) fn remove(host: &dyn Host) -> Vec<String> {
     failed.map(|(what, e)| format!("{what}: {}", Diagnostic::of(&e).one_line())).collect()
 }
 
-fn change(
+/// Lists the state of a filter, and applies the changes that `changes` derives from it.
+pub(super) fn change(
     host: &dyn Host,
     filter: PacketFilter,
     changes: impl FnOnce(&str) -> String,
@@ -57,10 +58,13 @@ fn without_servers(listed: &str, addresses: &BTreeSet<IpAddr>) -> String {
     listed.lines().filter_map(removal).collect()
 }
 
-/// The input for `ipset restore` that destroys kube-proxy's sets, given the output of `ipset save`.
-fn without_sets(listed: &str) -> String {
+/// The input for `ipset restore` that destroys the sets with these prefixes, given the output of `ipset save`.
+pub(super) fn without_sets(listed: &str, prefixes: &[&str]) -> String {
     let names = listed.lines().filter_map(|line| line.strip_prefix("create ")?.split(' ').next());
-    names.filter(|name| name.starts_with(SETS)).map(|name| format!("destroy {name}\n")).collect()
+    names
+        .filter(|name| prefixes.iter().any(|prefix| name.starts_with(prefix)))
+        .map(|name| format!("destroy {name}\n"))
+        .collect()
 }
 
 #[cfg(test)]
@@ -79,6 +83,6 @@ mod tests {
     #[test]
     fn only_sets_of_kube_proxy_go() {
         let listed = "create KUBE-CLUSTER-IP hash:ip,port family inet\nadd KUBE-CLUSTER-IP 10.96.0.1,tcp:443\ncreate mine hash:ip\n";
-        assert_eq!(without_sets(listed), "destroy KUBE-CLUSTER-IP\n");
+        assert_eq!(without_sets(listed, &[SETS]), "destroy KUBE-CLUSTER-IP\n");
     }
 }

@@ -15,6 +15,7 @@ mod facts;
 mod features;
 mod ipvs;
 mod plan;
+mod plugins;
 mod put_aside;
 mod rehearsal;
 mod request;

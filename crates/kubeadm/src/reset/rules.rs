@@ -6,7 +6,7 @@
 use host::action::Action;
 use host::packet_filter::PacketFilter;
 use host::service::Query;
-use host::{Diagnostic, Host};
+use host::{Diagnostic, Host, HostError};
 
 /// The name prefix of the kubelet's and kube-proxy's chains.
 const CHAINS: &str = "KUBE-";
@@ -25,7 +25,7 @@ pub fn remove(host: &dyn Host) -> Vec<String> {
         let Ok(listed) = host.query(Query::Rules(filter)) else { continue };
         let changes = match filter {
             PacketFilter::Nftables => without_table(&listed.stdout),
-            _ => without_chains(&listed.stdout),
+            _ => without_chains(&listed.stdout, &[CHAINS]),
         };
         if !changes.is_empty()
             && let Err(e) = host.act(Action::ChangeRules(filter, &changes))
@@ -36,15 +36,31 @@ pub fn remove(host: &dyn Host) -> Vec<String> {
     failures
 }
 
+/// Removes the iptables chains whose names have these prefixes.
+pub(super) fn remove_chains(host: &dyn Host, prefixes: &[&str]) -> Result<(), HostError> {
+    for filter in PacketFilter::RULES.into_iter().filter(|filter| *filter != PacketFilter::Nftables) {
+        let changes = host
+            .query(Query::Rules(filter))
+            .map(|listed| without_chains(&listed.stdout, prefixes))
+            .unwrap_or_default();
+        if !changes.is_empty() {
+            host.act(Action::ChangeRules(filter, &changes))?;
+        }
+    }
+    Ok(())
+}
+
 /// The input for `iptables-restore --noflush` that removes the chains and all jumps to them, given the output of
 /// `iptables-save`.
-fn without_chains(listed: &str) -> String {
+fn without_chains(listed: &str, prefixes: &[&str]) -> String {
     let mut changes = String::new();
     for table in listed.split("\nCOMMIT") {
         let lines = || table.lines();
         let chains: Vec<&str> = lines()
             .filter_map(|line| line.strip_prefix(':')?.split(' ').next())
-            .filter(|chain| chain.starts_with(CHAINS) || is_of_own_network(table, chain))
+            .filter(|chain| {
+                prefixes.iter().any(|prefix| chain.starts_with(prefix)) || is_of_own_network(table, chain)
+            })
             .collect();
         let Some(name) = lines().find_map(|line| line.strip_prefix('*')).filter(|_| !chains.is_empty())
         else {
@@ -90,8 +106,8 @@ mod tests {
         let expected = "*nat\n:KUBE-SERVICES - [0:0]\n:KUBE-SEP-A - [0:0]\n\
                         -D PREROUTING -m comment --comment \"service portals\" -j KUBE-SERVICES\n\
                         -X KUBE-SERVICES\n-X KUBE-SEP-A\nCOMMIT\n";
-        assert_eq!(without_chains(listed), expected);
-        assert_eq!(without_chains(""), "");
+        assert_eq!(without_chains(listed, &[CHAINS]), expected);
+        assert_eq!(without_chains("", &[CHAINS]), "");
     }
 
     #[test]
@@ -105,7 +121,7 @@ mod tests {
         let (own, other) = (rule("kubewright", "CNI-1"), rule("podman", "CNI-2"));
         let listed = format!("*nat\n:CNI-1 - [0:0]\n:CNI-2 - [0:0]\n{own}{other}COMMIT\n");
         let expected = "*nat\n:CNI-1 - [0:0]\n-D POSTROUTING -s 10.244.0.3/32 -j CNI-1\n-X CNI-1\nCOMMIT\n";
-        assert_eq!(without_chains(&listed), expected);
+        assert_eq!(without_chains(&listed, &[CHAINS]), expected);
     }
 
     #[test]
