@@ -12,6 +12,7 @@ use tar::Archive;
 
 use crate::evidence::{ImageEvidence, form, join};
 use crate::image_archive::{image_digest, parts, write_image};
+use crate::mirrors::DOCKER_HUB;
 use crate::pinned::Pins;
 use crate::registry::{Manifest, Repository};
 use crate::transfer::sha256;
@@ -40,6 +41,23 @@ pub struct Image {
     pub proof: Option<(Evidence, Signed)>,
 }
 
+/// Completes a reference as container runtimes do: with a registry, and with either a tag or a digest.
+pub fn full_reference(image: &str) -> String {
+    let (tagged, digest) =
+        image.split_once('@').map_or((image, None), |(tagged, digest)| (tagged, Some(digest)));
+    let (name, tag) =
+        tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((tagged, "latest"));
+    let (host, path) = name
+        .split_once('/')
+        .filter(|(host, _)| host.contains(['.', ':']) || *host == "localhost")
+        .unwrap_or((DOCKER_HUB, name));
+    let library = if host == DOCKER_HUB && !path.contains('/') { "library/" } else { "" };
+    digest.map_or_else(
+        || format!("{host}/{library}{path}:{tag}"),
+        |digest| format!("{host}/{library}{path}@{digest}"),
+    )
+}
+
 /// Fetches an image for an architecture. Without `trust`, no signature is checked. `pins` give the expected
 /// digests of tags.
 pub async fn fetch_image(
@@ -52,7 +70,15 @@ pub async fn fetch_image(
 ) -> Result<Image, DownloadError> {
     let bad = |reason: &str| DownloadError::Form { url: reference.to_owned(), reason: reason.into() };
     let (name, tag) = reference.rsplit_once(':').ok_or_else(|| bad("it has no tag"))?;
+    let (name, tag) = reference.split_once('@').unwrap_or((name, tag));
     let (host, path) = name.split_once('/').ok_or_else(|| bad("it names no registry"))?;
+    let is_fit = |part: &str| {
+        !part.starts_with('.') && part.chars().all(|c| c.is_ascii_alphanumeric() || "._-:".contains(c))
+    };
+    // Its parts become file names.
+    if !name.split('/').chain([tag]).all(is_fit) {
+        return Err(bad("it is not the name of an image"));
+    }
     let short = path.rsplit('/').next().unwrap_or(path);
     let mut repository = Repository::new(source, host, path);
     let published = repository.manifest(tag).await?.content;

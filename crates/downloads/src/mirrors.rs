@@ -1,5 +1,8 @@
 //! Mirrors, which replace the projects' own servers.
 
+/// The registry of images that name none.
+pub(crate) const DOCKER_HUB: &str = "docker.io";
+
 /// A list of mirrors. If several match a host, the last one wins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Mirrors(Vec<Mirror>);
@@ -43,7 +46,8 @@ impl Mirrors {
 
     /// The base URL of a registry, such as `https://host/v2/folder`, without an image name.
     pub fn registry(&self, host: &str) -> String {
-        let (base, folder) = self.of(host).unwrap_or_else(|| (format!("https://{host}"), String::new()));
+        let own = if host == DOCKER_HUB { "registry-1.docker.io" } else { host };
+        let (base, folder) = self.of(host).unwrap_or_else(|| (format!("https://{own}"), String::new()));
         let (server, path) = match base.match_indices('/').nth(2) {
             Some((end, _)) => base.split_at(end),
             None => (base.as_str(), ""),

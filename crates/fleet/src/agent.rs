@@ -33,10 +33,10 @@ use lifecycle::node::own_settings::{
 };
 use lifecycle::node::reach::{Listeners, reach};
 use lifecycle::node::shared_settings::{
-    announce_settings, cluster_fields, compare_settings, configure_kube_proxy, follow_names,
-    has_older_manifests, remember_fields, remember_settings, settings_followed,
+    KubeProxyRequest, announce_settings, cluster_fields, compare_settings, follow_names, has_older_manifests,
+    kube_proxy, remember_fields, remember_settings, settings_followed,
 };
-use lifecycle::node::{known_nodes, patch, uncordon_node};
+use lifecycle::node::{known_nodes, manifests, patch, uncordon_node};
 use lifecycle::{backup, encryption};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -76,6 +76,7 @@ struct Held {
     cluster: Option<lease::Held>,
     invitations: Invitations,
     listeners: Listeners,
+    has_tried_kube_proxy: bool,
 }
 
 /// Stands in for the new holder of a lost cluster lock, whose name is not known.
@@ -113,7 +114,11 @@ pub async fn serve(context: Context<'_>, questions: impl Read + Send + 'static, 
         // Serializing cannot fail, because all map keys are strings.
         say(&format!("{}\n", serde_json::to_string(&answer).unwrap_or_default()));
     }
-    let Held { host, cluster, invitations, .. } = held;
+    let Held { host, cluster, invitations, has_tried_kube_proxy, .. } = held;
+    if has_tried_kube_proxy && !cluster.as_ref().is_some_and(lease::Held::is_lost) {
+        // If this fails, the next run finds the trial.
+        let _ = kube_proxy(context, KubeProxyRequest::End).await;
+    }
     drop(host);
     if let Some(reservation) = cluster {
         reservation.release().await;
@@ -193,8 +198,9 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         Question::Announce { wanted, edits } => {
             serde_json::to_value(announce_settings(context, &wanted, &edits).await.map_err(|e| refuse(&e))?)
         }
-        Question::KubeProxy { settings } => {
-            serde_json::to_value(configure_kube_proxy(context, &settings).await.map_err(|e| refuse(&e))?)
+        Question::KubeProxy(request) => {
+            held.has_tried_kube_proxy = true;
+            Ok(kube_proxy(context, request).await.map_err(|e| refuse(&e))?)
         }
         Question::OlderManifests { node } => {
             serde_json::to_value(has_older_manifests(context, &node).await.map_err(|e| refuse(&e))?)
@@ -217,6 +223,9 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         }
         Question::SizeAddons(addons) => {
             serde_json::to_value(size_addons(context, &addons).await.map_err(|e| refuse(&e))?)
+        }
+        Question::Manifests(request) => {
+            Ok(manifests::answer(context, request).await.map_err(|e| refuse(&e))?)
         }
         Question::OwnSettings(settings) => {
             serde_json::to_value(compare_own_settings(context, &settings).await.map_err(|e| refuse(&e))?)

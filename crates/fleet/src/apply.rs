@@ -22,7 +22,7 @@ use crate::file::endpoint::is_same_address;
 use crate::file::{Endpoint, HostSpec, Role, add_argument};
 use crate::hosts::Fleet;
 use crate::invitation::Invitation;
-use crate::plan::remembered_of;
+use crate::plan::{Plan, remembered_of};
 
 /// How long a proxy listens before it takes the virtual address, and how often that is awaited.
 const ELECTION_TIME: Duration = Duration::from_secs(5);
@@ -288,9 +288,12 @@ impl Fleet<'_> {
 
     /// Applies the cluster-wide settings of the cluster file. They are compared again first, because an upgrade may
     /// have changed them since the plan was made.
-    pub(crate) fn configure_cluster(&self, site: Site<'_>) -> Result<(), FleetError> {
+    pub(crate) fn configure_cluster(&self, site: Site<'_>, plan: &Plan) -> Result<(), FleetError> {
         let (member, wanted) = (site.connection, self.file.kubeadm.to_vec());
         let changes: SettingChanges = member.query(&Question::Settings { wanted: wanted.clone() })?;
+        if let Some(settings) = &changes.kube_proxy {
+            self.try_kube_proxy(site, plan, settings)?;
+        }
         let concerns_dns = changes.edits.iter().any(|edit| edit.field.as_deref().is_some_and(is_of_dns));
         member.query::<()>(&Question::Announce { wanted: wanted.clone(), edits: changes.edits })?;
         let facts: HostFacts = member.query(&Question::Facts)?;
@@ -306,7 +309,7 @@ impl Fleet<'_> {
             }
         }
         if let Some(settings) = changes.kube_proxy {
-            member.query::<()>(&Question::KubeProxy { settings })?;
+            self.configure_kube_proxy(site, settings)?;
         }
         self.remember_on(member)
     }

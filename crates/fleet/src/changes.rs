@@ -123,8 +123,14 @@ impl Fleet<'_> {
 
     /// Installs the Pod network of the cluster file, or applies a new manifest of the existing one.
     pub(crate) fn apply_network(&self, site: Site<'_>) -> Result<(), FleetError> {
+        let running = self.ask_fields(site.connection)?.plugin_version;
         self.with_network(site.connection, |network| {
-            network.map_or(Ok(()), |network| site.operate(&["network", "apply", network], &[]))
+            let Some(network) = network else { return Ok(()) };
+            // Unless the file names a version, a running network keeps its own.
+            let kept = running
+                .map(|version| format!("{network}@{version}"))
+                .filter(|it| matches!(Source::parse(it), Source::Known(..)));
+            site.operate(&["network", "apply", kept.as_deref().unwrap_or(network)], &[])
         })
     }
 

@@ -5,6 +5,7 @@
 mod c_library;
 mod commands;
 mod receive;
+mod relay;
 mod way;
 
 use std::path::Path;
@@ -25,6 +26,7 @@ use crate::session::Session;
 pub use crate::upload::Upload;
 pub(crate) use commands::COMMAND_SILENCE_TIMEOUT;
 use receive::{WANTED, is_there, receive};
+pub use relay::serve_relay;
 
 /// The directory on a host for this program and other uploads.
 const DIRECTORY: &str = "/var/lib/kubewright/fleet";

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cluster::artifacts::node::CONTROL_PLANE_LABEL;
+use kubeadm::secrets::HIDDEN;
 use lifecycle::node::KnownNode;
 use lifecycle::node::drift::Edit;
 use lifecycle::node::labels_and_taints::{MarkRequest, Marks};
+use lifecycle::node::manifests::ObjectId;
 use serde::{Deserialize, Serialize};
 
 use crate::file::{Effect, HostSpec, Role, Taint};
@@ -34,6 +36,10 @@ pub enum Kind {
     Image,
     /// A file that may have secrets. The values say only whether it exists.
     File,
+    /// An object of the field `manifests`, or a Helm release. The new value says what is done with it, such as `create`.
+    Object,
+    /// A field of such an object. Values that may be secrets are hidden.
+    Field,
 }
 
 impl Kind {
@@ -48,6 +54,8 @@ impl Kind {
             Self::Program => "program",
             Self::Image => "image",
             Self::File => "file",
+            Self::Object => "object",
+            Self::Field => "field",
         }
     }
 }
@@ -74,6 +82,16 @@ impl Difference {
         Self { kind, name: name.into(), from, to, is_drift: false }
     }
 
+    /// Says what is done with an object.
+    pub(crate) fn of_object(id: &ObjectId, verb: &str) -> Self {
+        Self::new(Kind::Object, &id.to_string(), None, Some(verb.into()))
+    }
+
+    /// Says what is done with a Helm release.
+    pub(crate) fn of_release(namespace: &str, name: &str, verb: &str) -> Self {
+        Self::new(Kind::Object, &format!("release {namespace}/{name}"), None, Some(verb.into()))
+    }
+
     /// Whether this is a Kubernetes label, such as the zone. A kubelet that has such a label in its arguments may set
     /// it again when it starts.
     pub(crate) fn concerns_kubelet(&self) -> bool {
@@ -84,18 +102,20 @@ impl Difference {
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = &self.name;
+        let drift = if self.is_drift { ", changed by somebody else" } else { "" };
         let kind = match (self.kind, &self.from, &self.to) {
+            (Kind::Object, _, Some(verb)) => return write!(f, "{verb} {name}{drift}"),
+            (Kind::Field, _, Some(to)) if to == HIDDEN => return write!(f, "set {name}{drift}"),
             (Kind::Program, ..) => return write!(f, "replace {name}"),
             (Kind::Image, ..) => return write!(f, "load image {name}"),
             (Kind::Patch, None, Some(_)) => return write!(f, "apply the new patch {name}"),
             (Kind::Patch, Some(_), Some(_)) => return write!(f, "apply the changed patch {name}"),
             (Kind::File, None, Some(_)) => return write!(f, "add the file {name}"),
             (Kind::File, Some(_), Some(_)) => return write!(f, "replace the file {name}"),
-            (Kind::Setting, ..) => String::new(),
+            (Kind::Setting | Kind::Field, ..) => String::new(),
             (Kind::Argument, ..) => "kubelet argument ".into(),
             (kind, ..) => format!("{} ", kind.name()),
         };
-        let drift = if self.is_drift { ", changed by somebody else" } else { "" };
         let was = |from: &Option<String>| from.as_ref().map_or("not set".into(), |from| format!("{from:?}"));
         match &self.to {
             Some(to) => write!(f, "set {kind}{name} to {to:?} (it is {}{drift})", was(&self.from)),

@@ -109,6 +109,28 @@ pub enum FleetError {
         /// How to go on.
         help: String,
     },
+    /// Entries of the field `manifests` cannot be applied. Nothing was changed.
+    #[error("some manifests cannot be applied")]
+    Manifests {
+        /// The entries, each with its reason.
+        faults: Vec<Fault>,
+    },
+    /// An entry of the field `manifests` has stopped the run.
+    #[error("the entry {name} of manifests has failed: {reason}")]
+    Entry {
+        /// The name of the entry.
+        name: String,
+        /// The object and its trouble, or Helm's error.
+        reason: String,
+    },
+    /// New settings of kube-proxy have failed on the node that tried them.
+    #[error("the new settings of kube-proxy do not work on {node}: {reason}")]
+    Trial {
+        /// The name of the node.
+        node: String,
+        /// What was seen, and what the node has now.
+        reason: String,
+    },
     /// The hosts conflict with each other or with the cluster file. Nothing was changed.
     #[error("these hosts cannot become this cluster")]
     Unfit {
@@ -122,6 +144,11 @@ impl FleetError {
     pub(crate) fn unfit(host: &str, reason: &str, help: Option<String>) -> Self {
         let fault = Fault { place: Some(host.into()), message: reason.into(), suggestion: None };
         Self::Unreachable { faults: vec![fault], help }
+    }
+
+    /// Returns the error for an entry of `manifests` whose release Helm cannot read.
+    pub(crate) fn helm(entry: &str, message: String) -> Self {
+        Self::Manifests { faults: vec![Fault { place: Some(entry.into()), message, suggestion: None }] }
     }
 
     /// Combines the errors of several hosts into one. A single error is returned unchanged, and so is one
@@ -161,6 +188,8 @@ impl Explain for FleetError {
             Self::Busy { .. } => "cluster.busy",
             Self::Stale { .. } => "cluster.stale",
             Self::Unfit { .. } => "cluster.unfit",
+            Self::Manifests { .. } | Self::Entry { .. } => "cluster.manifests",
+            Self::Trial { .. } => "cluster.kube-proxy",
             Self::Refused { code, .. } => code.0,
         })
     }
@@ -173,6 +202,13 @@ impl Explain for FleetError {
                 "fix the cause, and run the command again: machines that exist are used".into()
             }
             Self::Refused { help, .. } => help.clone(),
+            Self::Manifests { .. } => {
+                "correct the entries; without the field manifests, `apply` changes only the hosts".into()
+            }
+            Self::Entry { .. } => "fix the cause, and run the command again: it resumes at this entry".into(),
+            Self::Trial { .. } => {
+                "correct the KubeProxyConfiguration in the file, and run the command again".into()
+            }
             Self::NoClient(_) => "install the package openssh-client".into(),
             Self::Busy { .. } => "wait until that run has ended, then run the command again".into(),
             Self::Stale { .. } => {
@@ -189,16 +225,17 @@ impl Explain for FleetError {
 
     fn faults(&self) -> Vec<Fault> {
         match self {
-            Self::File { faults, .. } | Self::Unfit { faults } | Self::Unreachable { faults, .. } => {
-                faults.clone()
-            }
+            Self::File { faults, .. }
+            | Self::Unfit { faults }
+            | Self::Manifests { faults }
+            | Self::Unreachable { faults, .. } => faults.clone(),
             _ => Vec::new(),
         }
     }
 
     fn exit_status(&self) -> ExitStatus {
         match self {
-            Self::File { .. } => ExitStatus::Validation,
+            Self::File { .. } | Self::Manifests { .. } => ExitStatus::Validation,
             Self::Unfit { .. } | Self::Stale { .. } => ExitStatus::Preflight,
             Self::Busy { .. } => ExitStatus::Locked,
             Self::Refused { .. } => ExitStatus::Unsafe,

@@ -16,8 +16,10 @@ mod features;
 pub mod file;
 pub mod hosts;
 mod invitation;
+mod kube_proxy;
 mod lines;
 pub mod maintenance;
+pub mod manifests;
 mod parallel;
 pub mod patches;
 pub mod plan;
@@ -34,5 +36,6 @@ mod step;
 pub mod supply;
 mod survey;
 mod upload;
+mod waiting;
 
 pub use error::FleetError;

@@ -3,6 +3,7 @@
 mod backups;
 mod changes;
 mod features;
+mod manifests;
 mod overwritten;
 mod runtime;
 mod teardown;
@@ -25,6 +26,7 @@ use sha2::{Digest, Sha256};
 use crate::FleetError;
 use crate::drift::{Difference, Kind};
 use crate::file::{ClusterFile, HostSpec, Role};
+use crate::manifests::ManifestChanges;
 pub use crate::step::{Action, Step};
 pub use backups::{other_cluster, target, twin_of};
 use changes::Consequences;
@@ -62,6 +64,8 @@ pub struct FleetState {
     pub cluster_uid: Option<String>,
     /// How the sizes of add-ons differ from the file.
     pub addons: SizeChanges,
+    /// How the cluster differs from the field `manifests`.
+    pub manifests: ManifestChanges,
     /// How each node differs from its own settings in the file, by host.
     pub own: BTreeMap<String, OwnChanges>,
     /// How each node differs from `hardened`, `files`, `registries` and `backup`, by host.
@@ -322,6 +326,9 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         return Err(FleetError::Unfit { faults });
     }
     if let Some(host) = view.member.or(view.founder) {
+        let manifests = Consequences::of_manifests(&seen.manifests, host, &steps)?;
+        steps.extend(manifests.steps);
+        notes.extend(manifests.notes);
         let sizes = Consequences::of_addons(file, seen, host, &steps);
         steps.extend(sizes.steps);
         notes.extend(sizes.notes);

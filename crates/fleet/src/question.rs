@@ -13,9 +13,11 @@ use lifecycle::node::addon_sizes::AddonSizes;
 use lifecycle::node::drift::{DriftDecision, Edit};
 use lifecycle::node::features::{ApiServerFiles, BackupOrder, Features, RegistryFiles};
 use lifecycle::node::labels_and_taints::MarkRequest;
+use lifecycle::node::manifests::ManifestRequest;
 use lifecycle::node::own_settings::{Arguments, BundleContents, OwnSettings, Received};
 use lifecycle::node::patch;
 use lifecycle::node::reach::{Port, Target};
+use lifecycle::node::shared_settings::KubeProxyRequest;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -91,11 +93,8 @@ pub enum Question {
         /// The settings that change.
         edits: Vec<Edit>,
     },
-    /// Applies settings to every kube-proxy.
-    KubeProxy {
-        /// A whole `KubeProxyConfiguration`.
-        settings: String,
-    },
+    /// Tries or applies settings of kube-proxy. A trial ends with the session at the latest.
+    KubeProxy(KubeProxyRequest),
     /// Asks whether the control-plane manifests of a node still have the old settings.
     OlderManifests {
         /// The name of the node.
@@ -128,6 +127,8 @@ pub enum Question {
     Addons(Vec<AddonSizes>),
     /// Gives the cluster's add-ons these sizes, except those that others have set.
     SizeAddons(Vec<AddonSizes>),
+    /// Works on the objects and releases of the field `manifests`. Each request names its answer.
+    Manifests(ManifestRequest),
     /// Compares the host with its own settings in the cluster file. The answer is
     /// [`lifecycle::node::own_settings::OwnChanges`].
     OwnSettings(OwnSettings),
@@ -276,12 +277,13 @@ impl fmt::Display for Question {
             }
             Self::Names => "adding names to the certificate of the API server",
             Self::Announce { .. }
-            | Self::KubeProxy { .. }
+            | Self::KubeProxy(_)
             | Self::Remember { .. }
             | Self::RememberFields { .. }
             | Self::Followed { .. } => "changing the settings of its cluster",
             Self::Addons(_) => "comparing the add-ons with the file",
             Self::SizeAddons(_) => "setting the sizes of add-ons",
+            Self::Manifests(_) => "working on the manifests",
             Self::OwnSettings(_) => "comparing the node with the file",
             Self::Bundle(_) => "comparing the host with the bundle",
             Self::Received(_) | Self::FormerPatches => "noting what the node has got",

@@ -25,7 +25,13 @@ const PATHS: [(Option<Role>, Option<Role>, Port, &str); 4] = [
     (Some(Role::ControlPlane), None, tcp(KUBELET_PORT), "kubelet"),
 ];
 /// The port that each Pod network needs, according to its documentation. Calico also uses IP in IP, which has no ports.
-const NETWORKS: [(&str, Port); 3] = [("flannel", udp(8472)), ("calico", tcp(179)), ("cilium", udp(8472))];
+const NETWORKS: [(&str, Port); 5] = [
+    ("flannel", udp(8472)),
+    ("calico", tcp(179)),
+    ("calico-vxlan", udp(4789)),
+    ("cilium", udp(8472)),
+    ("cilium-without-kube-proxy", udp(8472)),
+];
 const POD_NETWORK: &str = "Pod network";
 const PROXY: &str = "virtual address";
 /// A port that every node needs on every other is tested from at most this many hosts, to avoid quadratic work.

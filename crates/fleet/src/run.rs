@@ -132,6 +132,8 @@ impl Fleet<'_> {
         run.each(Action::JoinControlPlane, 1);
         run.join_workers();
         run.each(Action::ApplyNetwork, 1);
+        run.each(Action::ApplyManifests, 1);
+        run.each(Action::RemoveManifests, 1);
         run.each(Action::SizeAddons, 1);
         run.each(Action::Remove, 1);
         run.each(Action::FinishRemoval, 1);
@@ -410,11 +412,17 @@ impl<'a> Run<'a> {
                 fleet.add_images(site, bundle()?, !self.order.plan.creates_node(&step.host))
             }
             (Action::UpgradeCluster, _) => fleet.upgrade_cluster(site),
-            (Action::ConfigureCluster, _) => fleet.configure_cluster(site),
+            (Action::ConfigureCluster, _) => fleet.configure_cluster(site, self.order.plan),
             (Action::ConfigureNode, Some(member)) => fleet.configure_node(site, member),
             (Action::Patch, _) => fleet.patch(site),
             (Action::SetArguments, _) => fleet.set_arguments(site),
             (Action::ApplyNetwork, _) => fleet.apply_network(site),
+            (Action::ApplyManifests, _) => {
+                fleet.apply_manifests(site, step.entry.as_deref().unwrap_or_default())
+            }
+            (Action::RemoveManifests, _) => {
+                fleet.remove_manifests(site, step.entry.as_deref().unwrap_or_default())
+            }
             (Action::SizeAddons, _) => site.connection.query(&Question::SizeAddons(fleet.file.addon_sizes())),
             (Action::StartProxy, _) => fleet.start_proxy(site, &self.order.plan.api_servers),
             (Action::SwitchEndpoint, _) => fleet.switch_endpoint(site),

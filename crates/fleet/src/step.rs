@@ -13,6 +13,9 @@ pub struct Step {
     pub host: String,
     /// What is done on the host.
     pub action: Action,
+    /// The entry of the field `manifests` that the step is for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry: Option<String>,
     /// The values that the step changes, for actions that list them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Difference>,
@@ -21,12 +24,15 @@ pub struct Step {
 impl Step {
     /// Creates a step without a list of changes.
     pub fn new(host: &str, action: Action) -> Self {
-        Self { host: host.into(), action, changes: Vec::new() }
+        Self { host: host.into(), action, entry: None, changes: Vec::new() }
     }
 }
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(entry) = &self.entry {
+            return write!(f, "{}: {entry}", self.action);
+        }
         match self.changes.as_slice() {
             [] => write!(f, "{}", self.action),
             changes => {
@@ -112,6 +118,10 @@ pub enum Action {
     Join,
     /// Applies the Pod network of the file to the cluster.
     ApplyNetwork,
+    /// Applies one entry of the field `manifests`, and waits for its objects.
+    ApplyManifests,
+    /// Removes what one entry of the field `manifests` no longer has.
+    RemoveManifests,
     /// Gives the cluster's add-ons the sizes from the file.
     SizeAddons,
     /// Drains the node, resets the host and removes the node from the cluster.
@@ -207,6 +217,8 @@ impl Action {
             Self::JoinControlPlane => "join-control-plane",
             Self::Join => "join",
             Self::ApplyNetwork => "apply-network",
+            Self::ApplyManifests => "apply-manifests",
+            Self::RemoveManifests => "remove-manifests",
             Self::SizeAddons => "size-addons",
             Self::Remove => "remove",
             Self::FinishRemoval => "finish-removal",
@@ -260,6 +272,8 @@ impl fmt::Display for Action {
             Self::JoinControlPlane => "join as a control-plane node",
             Self::Join => "join as a worker node",
             Self::ApplyNetwork => "apply the Pod network",
+            Self::ApplyManifests => "apply manifests",
+            Self::RemoveManifests => "remove manifests",
             Self::SizeAddons => "set the sizes of add-ons",
             Self::Remove => "leave the cluster, and be cleaned",
             Self::FinishRemoval => "clean the host, and finish leaving the cluster",

@@ -12,6 +12,7 @@ use crate::agent::Question;
 use crate::connection::Connection;
 use crate::file::{HostSpec, State};
 use crate::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
+use crate::manifests::ManifestChanges;
 use crate::parallel::in_parallel;
 use crate::plan::{FleetState, member};
 
@@ -48,6 +49,8 @@ impl Fleet<'_> {
                 seen.encryption = member.query(&Question::Encryption(wanted.goal()))?;
             }
         }
+        let member = member(self.file, &seen.hosts).and_then(|host| self.connections.get(&host.name));
+        seen.manifests = ManifestChanges::observe(self.file, member)?;
         Ok(seen)
     }
 

@@ -429,8 +429,8 @@ fn a_plan_accepts_what_an_import_has_written() {
     let said = stage.succeeds("a", "cluster plan c.yaml");
     assert!(said.contains("create the cluster"), "{said}");
     // A value that no import writes is rejected with help.
-    stage.describe("- {name: cp1, role: control-plane, ssh: {address: 10.0.0.1}}\nnetwork: cilium\n");
-    stage.refuses("a", "cluster plan c.yaml", "name its file here: helm template cilium");
+    stage.describe("- {name: cp1, role: control-plane, ssh: {address: 10.0.0.1}}\nnetwork: cilium@v1.2.0\n");
+    stage.refuses("a", "cluster plan c.yaml", "install other versions as a chart");
 }
 
 /// `tests/stored/README.md` says how the files were made.

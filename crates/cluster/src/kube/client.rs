@@ -168,7 +168,11 @@ impl Client {
         self.delete_with(path, Some(&options)).await
     }
 
-    async fn delete_with(&self, path: &ObjectPath, options: Option<&Value>) -> Result<bool, ApiError> {
+    pub(super) async fn delete_with(
+        &self,
+        path: &ObjectPath,
+        options: Option<&Value>,
+    ) -> Result<bool, ApiError> {
         match self.request(Method::DELETE, &path.path(), None, options).await {
             Ok(_) => Ok(true),
             Err(e) if e.is_not_found() => Ok(false),

@@ -62,13 +62,23 @@ pub type Proxies<'a> = dyn Fn(&str, u16) -> Option<String> + 'a;
 
 /// Fetches a text; the server's certificate is checked against the host's trust store.
 pub async fn fetch_text(url: &str, limit: Duration, proxies: &Proxies<'_>) -> Result<String, FetchError> {
+    fetch_at_most(url, SIZE_LIMIT, limit, proxies).await
+}
+
+/// Like [`fetch_text`], for a text of up to `size` bytes.
+pub async fn fetch_at_most(
+    url: &str,
+    size: usize,
+    limit: Duration,
+    proxies: &Proxies<'_>,
+) -> Result<String, FetchError> {
     let text = async {
         let answer = follow(&Question::get(url), proxies).await?;
         let status = answer.status.as_u16();
         if !answer.status.is_success() {
             return Err(FetchError::Status { url: answer.url, status });
         }
-        let body = Limited::new(answer.body, SIZE_LIMIT).collect().await;
+        let body = Limited::new(answer.body, size).collect().await;
         let bytes =
             body.map_err(|e| FetchError::Connection { url: answer.url, reason: e.to_string() })?.to_bytes();
         Ok(String::from_utf8_lossy(&bytes).into_owned())

@@ -25,7 +25,7 @@ mod user;
 
 pub use client::{Client, Connection, Trust};
 pub use error::{ApiError, ConnectError};
-pub use fetch::{Answer, FetchError, Proxies, Question, WebServer, ask, fetch_text};
+pub use fetch::{Answer, FetchError, Proxies, Question, WebServer, ask, fetch_at_most, fetch_text};
 pub use follow::Changes;
 pub use kube::client::Body;
 pub use object::{ObjectPath, PathError};
@@ -34,7 +34,7 @@ pub use patience::{Listener, Patience, Wait};
 pub use reader::Reader;
 pub use retry::{Deadline, Poll};
 pub use served::{Handshake, Unproven, connect_unproven, handshake, served_certificate, unproven};
-pub use server_side::{FieldManager, ServedKind, Storage};
+pub use server_side::{FieldManager, ServedKind, ServedKinds, Storage};
 pub use tokio_rustls::TlsConnector;
 pub use upsert::apply;
 

@@ -30,7 +30,7 @@ const fn kind(api_version: &'static str, kind: &'static str, plural: &'static st
 }
 
 /// Every kind the program reads or writes.
-const KINDS: [Kind; 31] = [
+const KINDS: [Kind; 33] = [
     kind("v1", "Namespace", "namespaces", false),
     kind("v1", "Node", "nodes", false),
     kind("v1", "Pod", "pods", true),
@@ -46,6 +46,8 @@ const KINDS: [Kind; 31] = [
     kind("apps/v1", "ReplicaSet", "replicasets", true),
     kind("apps/v1", "StatefulSet", "statefulsets", true),
     kind("apps/v1", "DaemonSet", "daemonsets", true),
+    kind("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies", true),
+    kind("cilium.io/v2", "CiliumNode", "ciliumnodes", false),
     kind("batch/v1", "Job", "jobs", true),
     kind("authentication.k8s.io/v1", "SelfSubjectReview", "selfsubjectreviews", false),
     kind("rbac.authorization.k8s.io/v1", "Role", "roles", true),

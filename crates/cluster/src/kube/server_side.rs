@@ -3,8 +3,10 @@
 //! The server tracks which manager has set each field. An object can therefore be applied repeatedly without
 //! touching the fields of other managers.
 
+use std::collections::BTreeMap;
+
 use http::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{ApiError, Client, ObjectPath};
 
@@ -35,7 +37,41 @@ pub struct ServedKind {
     pub is_stored: bool,
 }
 
+/// A cache of the kinds that a cluster serves, by group and version.
+#[derive(Debug, Default)]
+pub struct ServedKinds(BTreeMap<String, Vec<ServedKind>>);
+
+impl ServedKinds {
+    /// Finds a kind. The server is asked again about a kind that it lacked, because a definition may have arrived since.
+    pub async fn find(
+        &mut self,
+        client: &Client,
+        api_version: &str,
+        kind: &str,
+    ) -> Result<Option<ServedKind>, ApiError> {
+        let find = |kinds: &[ServedKind]| kinds.iter().find(|served| served.kind == kind).cloned();
+        if let Some(served) = self.0.get(api_version).and_then(|kinds| find(kinds)) {
+            return Ok(Some(served));
+        }
+        let kinds = client.served_kinds(api_version).await?;
+        let found = find(&kinds);
+        self.0.insert(api_version.into(), kinds);
+        Ok(found)
+    }
+}
+
 impl Client {
+    /// Deletes the object with this UID, and lets the garbage collector delete the objects that it owns.
+    pub async fn delete_with_dependents(&self, path: &ObjectPath, uid: &Value) -> Result<bool, ApiError> {
+        let options = json!({ "apiVersion": "v1", "kind": "DeleteOptions", "preconditions": { "uid": uid }, "propagationPolicy": "Background" });
+        self.delete_with(path, Some(&options)).await
+    }
+
+    /// Applies a JSON merge patch, which custom resources accept too.
+    pub async fn patch_merge(&self, path: &ObjectPath, patch: &Value) -> Result<Value, ApiError> {
+        self.request(Method::PATCH, &path.path(), Some("application/merge-patch+json"), Some(patch)).await
+    }
+
     /// Applies an object and returns the result, or in a dry run the result that it would have.
     pub async fn apply_server_side(
         &self,

@@ -133,7 +133,7 @@ impl Connection {
         })
     }
 
-    fn line(&self, words: &[&str]) -> String {
+    pub(super) fn line(&self, words: &[&str]) -> String {
         format!("{}{} {}", self.prefix, self.program, ShellWord::line(words.iter().copied()))
     }
 

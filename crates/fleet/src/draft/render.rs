@@ -1,5 +1,6 @@
 //! Writes a draft as a cluster file, with comments for a first-time user.
 
+use kubeadm::network::Source;
 use serde_json::{Map, Value, json};
 use upstream::containerd::LONG_TERM;
 
@@ -25,7 +26,8 @@ impl Draft {
             "All nodes get this Kubernetes version. To upgrade the cluster, change it, and run: kubewright cluster apply",
             format!("kubernetesVersion: {version}"),
         );
-        let network = if self.network.as_deref() == Some("flannel") { " --network flannel" } else { "" };
+        let known = self.network.as_deref().filter(|name| matches!(Source::parse(name), Source::Known(..)));
+        let network = known.map(|name| format!(" --network {name}")).unwrap_or_default();
         let create = format!("kubewright bundle create --kubernetes-version {version}{network}");
         section(
             "To upgrade containerd on all nodes, name its version.",

@@ -98,6 +98,9 @@ impl ClusterFile {
         for (number, name, message) in self.faults_of_files() {
             say(&["files", &number.to_string(), name], message);
         }
+        for (number, name, message) in self.faults_of_manifests() {
+            say(&["manifests", &number.to_string(), name], message);
+        }
         let mut names = BTreeSet::new();
         for (number, host) in self.etcd_hosts.iter().enumerate().filter(|(_, host)| !names.insert(&host.name))
         {

@@ -15,6 +15,7 @@ mod features;
 mod groups;
 mod host_spec;
 mod labels;
+mod manifests;
 mod named_file;
 mod network;
 mod node;
@@ -54,6 +55,7 @@ pub use endpoint::{Endpoint, SharedAddress};
 pub(crate) use features::add_argument;
 pub use host_spec::{Argument, Effect, HostSpec, Role, Ssh, State, Taint};
 pub(crate) use labels::fault as label_fault;
+pub use manifests::{Chart, MANIFESTS_SIZE_LIMIT, ManifestEntry, Manifests};
 pub(crate) use node::TAINTS;
 pub use reference::reference;
 pub use schema::schema;
@@ -121,11 +123,17 @@ described! {
             field, the endpoint stays.")]
         #[serde(default)]
         pub endpoint: Option<Endpoint>,
-        /// Pod network to install: flannel, or the URL of a manifest, or its file beside this one.
-        #[changes(Rolling, "A cluster without a Pod network gets it, and another manifest of the same plugin is applied. Another plugin is \
+        /// Pod network to install: flannel, flannel-host-gw, calico, calico-vxlan, cilium or cilium-without-kube-proxy, optionally with a
+        /// version, as in cilium@v1.20.5. Or the URL of a manifest, or its file beside this one.
+        #[changes(Rolling, "A cluster without a Pod network gets it, and another version or manifest of the same plugin is applied. Another plugin is \
             not installed.")]
         #[serde(default)]
         pub network: Option<Network>,
+        /// Add-ons: files, directories, URLs and Helm charts. They are applied in order, and each is waited for.
+        #[changes(Rolling, "What an entry no longer has is deleted, except for objects that hold data and the Pod network. If you delete the \
+            field, everything stays.")]
+        #[serde(default)]
+        pub manifests: Option<Manifests>,
         /// Sizes of CoreDNS, kube-proxy, and other Deployments and DaemonSets that run in the cluster.
         #[changes(Rolling, "A size that an autoscaler, a resizer or a person has set stays; `plan` names its owner. If you delete a \
             size or an entry, the add-on keeps its present sizes.")]

@@ -5,7 +5,7 @@ use std::path::Path;
 use host::diagnostic::Fault;
 use host::{Diagnostic, Observe};
 use kubeadm::config::user_file;
-use kubeadm::network::{CHOICES, MAKE_CILIUM, Source};
+use kubeadm::network::{CHOICES, Source};
 use serde::Deserialize;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -36,6 +36,12 @@ impl From<String> for Network {
 }
 
 impl Network {
+    /// The version that the file names.
+    pub(crate) fn version(&self) -> Option<String> {
+        let Source::Known(_, version) = Source::parse(&self.name) else { return None };
+        version
+    }
+
     /// Checks a manifest beside the cluster file. Returns the warnings, or why no host could apply the manifest.
     pub(super) fn check_manifest(&self, host: &dyn Observe) -> Result<Vec<Fault>, Vec<Fault>> {
         if !self.is_local {
@@ -77,16 +83,16 @@ impl ClusterFile {
         self.network.as_ref().map_or("", |network| &network.identity)
     }
 
-    /// Resolves a manifest that lies beside the cluster file. Returns a fault for an unknown name, or for a network
-    /// that needs a manifest. Any other path is taken as a path on the first host.
+    /// Resolves a manifest that lies beside the cluster file. Returns a fault for an unknown name, or for a version
+    /// that needs a chart. Any other path is taken as a path on the first host.
     pub(super) fn find_network(&mut self, path: &Path, root: &Node, host: &dyn Observe) -> Option<Fault> {
         let place = || root.get("network").map(|network| document::place(path, network.span));
         let name = match Source::parse(self.network_name()?) {
             Source::File(name) => name,
             Source::Url(_) => return None,
-            Source::Known(choice) => {
-                let error = choice.require_manifest().err()?;
-                let message = format!("network: {error}; name its file here: {MAKE_CILIUM}");
+            known @ Source::Known(..) => {
+                let error = known.check_version().err()?;
+                let message = format!("network: {error}; install other versions as a chart under manifests");
                 return Some(Fault { place: place(), message, suggestion: None });
             }
         };
@@ -101,7 +107,9 @@ impl ClusterFile {
                 Some(Network { name, identity: format!("manifest {digest}"), plugin, is_local: true });
             return None;
         }
-        let name = name.to_str().filter(|name| !name.contains(['/', '.']))?;
+        let name = name
+            .to_str()
+            .filter(|name| !name.contains('/') && (!name.contains('.') || name.contains('@')))?;
         let known = || CHOICES.iter().map(|choice| choice.name);
         Some(Fault {
             place: place(),

@@ -190,8 +190,10 @@ impl Consequences {
         this.step(host, Action::SizeAddons, Kind::Setting, &seen.addons.altered);
         // These steps install add-ons from their manifests and patches, so sizes that are right now may change.
         let installs = |step: &Step| {
-            matches!(step.action, Action::Init | Action::UpgradeNode | Action::ApplyNetwork)
-                || ["Deployment coredns", "DaemonSet kube-proxy"].iter().any(|place| rewrites(step, place))
+            matches!(
+                step.action,
+                Action::Init | Action::UpgradeNode | Action::ApplyNetwork | Action::ApplyManifests
+            ) || ["Deployment coredns", "DaemonSet kube-proxy"].iter().any(|place| rewrites(step, place))
         };
         if this.steps.is_empty() && !file.addons.is_empty() && planned.iter().any(installs) {
             this.steps.push(Step::new(&host.name, Action::SizeAddons));
@@ -284,16 +286,25 @@ impl Consequences {
             );
             return false;
         }
+        let running = &seen.cluster.plugin_version;
+        let names_other_version = found.version().is_some_and(|version| Some(&version) != running.as_ref());
+        if let Some(manager) =
+            seen.cluster.plugin_manager.as_ref().filter(|_| former.is_some() || names_other_version)
+        {
+            let message = format!("{}: it belongs to {manager}", stays(plugin, Some(name)));
+            self.note(None, NETWORK, message, "change it there, and delete the field network");
+            return false;
+        }
         match (former, plugin) {
             // An earlier release installed the plugin without recording it.
-            (None, Some(_)) => {}
+            (None, Some(_)) if !names_other_version => {}
             // The Pods may have a network that needs no plugin in the cluster.
             (None, None) => {
                 self.note(None, NETWORK, format!("is {name}, but the cluster has no network plugin"), APPLY);
                 return false;
             }
-            (Some(former), _) => {
-                let from = Some(former.clone()).filter(|former| !former.is_empty());
+            (former, _) => {
+                let from = former.or(running.as_ref()).cloned().filter(|former| !former.is_empty());
                 let altered = Altered { name: NETWORK.into(), from, to: Some(found.identity.clone()) };
                 self.step(member, Action::ApplyNetwork, Kind::Setting, &[altered]);
             }

@@ -5,6 +5,7 @@ pub(crate) mod intent;
 pub(crate) mod limits;
 pub mod load;
 pub mod newer_cluster;
+pub mod object_file;
 pub mod release_choice;
 pub mod remembered;
 pub(crate) mod selection;

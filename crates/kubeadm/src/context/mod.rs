@@ -14,7 +14,7 @@ use std::time::Duration;
 use cluster::api::Warning;
 use cluster::api::proxies::ProxyEnvironment;
 use cluster::api::version::KubernetesVersion;
-use cluster::kube::{FetchError, fetch_text};
+use cluster::kube::{FetchError, fetch_at_most, fetch_text};
 use cluster::release::Release;
 use host::Host;
 use jiff::Timestamp;
@@ -125,6 +125,11 @@ impl Context<'_> {
     /// Downloads a text, through the proxy that the environment specifies for its host.
     pub async fn fetch(&self, url: &str, limit: Duration) -> Result<String, FetchError> {
         fetch_text(url, limit, &|host, port| self.proxy_for(host, port)).await
+    }
+
+    /// Like [`Self::fetch`], for a text of up to `size` bytes.
+    pub async fn fetch_at_most(&self, url: &str, size: usize, limit: Duration) -> Result<String, FetchError> {
+        fetch_at_most(url, size, limit, &|host, port| self.proxy_for(host, port)).await
     }
 
     /// Reports warnings, in order.

@@ -13,7 +13,7 @@ use super::request::InitRequest;
 use crate::config::intent::Intent;
 use crate::config::limits::fit_to_processor;
 use crate::config::load::{self, LoadError};
-use crate::network::choose_range;
+use crate::network::{Source, choose_range};
 use crate::observed::manifest::Manifest;
 use crate::observed::shutdown_delay;
 use crate::{Context, Difference};
@@ -43,6 +43,7 @@ pub(super) async fn load(
         pods: Vec::new(),
     });
     let mut draft = load::draft(context, request.config.as_deref(), of_flags, InitDraft::load)?;
+    draft.cluster.proxy.disabled |= request.network.as_ref().is_some_and(Source::replaces_kube_proxy);
     let networking = &mut draft.cluster.networking;
     if request.network.is_some() && networking.pod_subnet.is_empty() {
         let services = match networking.service_subnet.as_str() {

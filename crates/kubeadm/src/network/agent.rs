@@ -7,6 +7,8 @@ use super::known::{COMPANIONS, Known};
 /// The end of the path of the CNI configuration directory, whose prefix varies.
 const CONFIGURATIONS: &str = "cni/net.d";
 
+/// The annotation with which Helm marks the objects of a release.
+pub const HELM_RELEASE: &str = "meta.helm.sh/release-name";
 /// The annotation on a DaemonSet whose manifest differs from the one that its project published.
 pub(super) const CUSTOMIZED: &str = "kubewright.dev/customized";
 
@@ -66,6 +68,14 @@ impl<'a> Agent<'a> {
     /// The kind of its owner, if an operator manages it.
     pub fn owner(self) -> Option<&'a str> {
         self.0["metadata"]["ownerReferences"][0]["kind"].as_str()
+    }
+
+    /// Names the Helm release or the operator that manages it.
+    pub fn manager(self) -> Option<String> {
+        let release = self.0["metadata"]["annotations"][HELM_RELEASE]
+            .as_str()
+            .map(|name| format!("the Helm release {name}"));
+        release.or_else(|| Some(format!("an operator, through its {}", self.owner()?)))
     }
 
     /// Whether it came from a manifest of the user.

@@ -14,13 +14,15 @@ use super::agent::{Agent, CUSTOMIZED};
 use super::error::NetworkError;
 use super::fit::needs_range;
 use super::fit::{check, fit};
-use super::manifest::{Manifest, backend_in, fields_at};
+use super::known::Variant;
+use super::manifest::{Manifest, backend_in};
 use super::objects::Applier;
 use super::ranges::PodRanges;
 use super::source::{LoadedManifest, Source};
 use super::status::{NetworkStatus, agents, plugin};
 use super::windows::{self, Installed, WindowsRequest};
-use super::{cluster_configuration, configurations, open, wait};
+use super::{cluster_configuration, configurations, open, variant, wait};
+use crate::config::object_file::fields_at;
 use crate::context::event::NetworkNotice;
 use crate::context::question::{Question, confirm};
 use crate::{Context, Event};
@@ -37,6 +39,8 @@ pub struct ApplyRequest {
     pub dry_run: bool,
     /// `--windows`: prepare the network for Windows nodes. A cluster that is prepared stays so without it.
     pub windows: Option<WindowsRequest>,
+    /// Whether a running plugin of another version is left as it is.
+    pub keeps_version: bool,
     /// `--yes`.
     pub is_agreed: bool,
 }
@@ -74,7 +78,7 @@ pub async fn apply(
     request: &ApplyRequest,
     answers: &mut dyn BufRead,
 ) -> Result<Applied, NetworkError> {
-    let LoadedManifest { mut manifest, origin, published } = request.source.read(context).await?;
+    let LoadedManifest { mut manifest, origin, is_published } = request.source.read(context).await?;
     let failed = |source| NetworkError::Manifest { origin: origin.clone(), source };
     let mut warnings = check(&manifest).map_err(failed)?;
     let client = open(context, &request.kubeconfig).await?;
@@ -88,6 +92,20 @@ pub async fn apply(
     let agent = manifest.agent().map_err(failed)?;
     let (title, known) = (agent.title_with_version(), agent.known());
     let earlier = present.iter().find_map(Agent::of);
+    if let Some(earlier) = earlier
+        .filter(|it| request.keeps_version && it.path() == agent.path() && it.version() != agent.version())
+    {
+        let title = earlier.title_with_version();
+        let status = wait(context, &client, &title, request.limit).await?;
+        return Ok(Applied::Done { title, change: Change::Nothing, status, windows_image: None });
+    }
+    // With a manifest of their own and `--force`, users can take a network over from Helm.
+    if let Some(earlier) = earlier
+        .filter(|it| it.path() == agent.path() && (!request.takes_over || request.source.variant().is_some()))
+        && let Some(manager) = earlier.manager()
+    {
+        return Err(NetworkError::OfOthers { title: earlier.title_with_version(), manager });
+    }
     match earlier {
         Some(earlier) => require_same(earlier, agent, &request.source)?,
         None if context.host.exists(Path::new(KUBELET_KUBECONFIG)) => {
@@ -99,7 +117,7 @@ pub async fn apply(
     }
     let installed = Installed::observe(&client, agent.namespace()).await?;
     let for_windows = request.windows.is_some() || installed.has_ours();
-    let keeps_backend = matches!(&request.source, Source::Known(choice) if choice.backend.is_none());
+    let keeps_backend = request.source.variant() == Some(Variant::Usual);
     let former = if keeps_backend || for_windows { present_backend(&client, &manifest).await? } else { None };
     let mut backend = if keeps_backend { former.clone() } else { request.source.backend() };
     if for_windows {
@@ -107,16 +125,22 @@ pub async fn apply(
         backend =
             Some(windows::backend(&backend.or_else(|| manifest.flannel_backend()).unwrap_or_default())?);
     }
+    if let Some(named) = known.zip(request.source.variant()) {
+        let endpoint = Some(cluster.control_plane_endpoint.clone())
+            .filter(|it| !it.is_empty())
+            .unwrap_or_else(|| client.address());
+        variant::apply(&mut manifest, variant::choose(&client, named, earlier).await?, &endpoint)
+            .map_err(failed)?;
+    }
     warnings.extend(fit(&mut manifest, &ranges, backend).map_err(failed)?);
     let added =
         for_windows.then(|| windows::add(&mut manifest, &cluster, &installed, request.windows.as_ref()));
     let windows_image = added.transpose().map_err(failed)?;
     warnings.into_iter().for_each(|warning| context.tell(Event::warning(warning)));
-    match published {
-        Some(version) => {
-            context.tell(Event::detail(1, format!("[network] {origin} is what was published as {version}")));
-        }
-        None => mark_customized(&mut manifest),
+    if is_published {
+        context.tell(Event::detail(1, format!("[network] {origin} is what was published as {title}")));
+    } else {
+        mark_customized(&mut manifest);
     }
 
     let mut applier = Applier::new(&client, request.takes_over);
@@ -130,7 +154,7 @@ pub async fn apply(
     }
     if let Some(earlier) = earlier
         && earlier.is_customized()
-        && published.is_some()
+        && is_published
         && changes > 0
         && !request.takes_over
     {
@@ -195,7 +219,7 @@ async fn present_backend(client: &Client, manifest: &Manifest) -> Result<Option<
     Ok(present.as_ref().and_then(backend_in))
 }
 
-/// A cluster has only one network. The same plugin may be applied again, but a downgrade requires an explicit manifest.
+/// A cluster has only one network. The same plugin may be applied again, but a downgrade requires a version or a manifest.
 fn require_same(present: Agent<'_>, wanted: Agent<'_>, source: &Source) -> Result<(), NetworkError> {
     let titles = || (present.title_with_version(), wanted.title_with_version());
     if present.path() != wanted.path() {
@@ -214,7 +238,7 @@ fn require_same(present: Agent<'_>, wanted: Agent<'_>, source: &Source) -> Resul
     let version = |agent: Agent<'_>| agent.version()?.parse::<KubernetesVersion>().ok();
     let is_newer =
         version(present).zip(version(wanted)).is_some_and(|(present, wanted)| wanted.is_older_than(&present));
-    if is_newer && matches!(source, Source::Known(_)) {
+    if is_newer && matches!(source, Source::Known(_, None)) {
         let (present, wanted) = titles();
         return Err(NetworkError::Newer { present, wanted });
     }
@@ -265,7 +289,7 @@ mod tests {
         check(&flannel, &newer, &file, None);
         check(&newer, &flannel, &file, None);
         let older = "the cluster has Flannel v0.29.0, which is newer than Flannel v0.28.11";
-        check(&newer, &flannel, &Source::Known(&CHOICES[0]), Some(older));
+        check(&newer, &flannel, &Source::Known(&CHOICES[0], None), Some(older));
         let moved = "Flannel v0.28.11 already runs as DaemonSet kube-system/kube-flannel-ds, but the manifest calls it \
                      kube-flannel/kube-flannel-ds: both would run";
         check(&agent("kube-system", "kube-flannel-ds", "v0.28.11"), &flannel, &file, Some(moved));

@@ -10,7 +10,7 @@ use host::diagnostic::{ExitStatus, Fault};
 use host::{Code, Explain, HostError, ShellWord};
 use thiserror::Error;
 
-use super::known::{CHOICES, MAKE_CILIUM};
+use super::known::CHOICES;
 use crate::config::load::LoadError;
 use crate::config::stored_config::StoredError;
 use crate::context::question::Unconfirmed;
@@ -19,11 +19,9 @@ use crate::context::question::Unconfirmed;
 #[derive(Debug, Error)]
 pub enum ManifestError {
     #[error(transparent)]
-    Yaml(#[from] yaml::ParseError),
+    Objects(#[from] crate::config::object_file::ObjectFileError),
     #[error("it contains no objects")]
     Empty,
-    #[error("line {line}: an object needs a valid {field}")]
-    NoObject { line: usize, field: &'static str },
     /// The manifest has no DaemonSet of a network plugin.
     #[error(
         "it has no DaemonSet that uses the host's network (hostNetwork) and installs a configuration in /etc/cni/net.d"
@@ -127,9 +125,20 @@ pub enum NetworkError {
     /// The download differs from what the project has published.
     #[error("{url} was refused: it is not the manifest that this program knows")]
     Changed { url: String },
-    /// The project publishes a Helm chart instead of a manifest.
-    #[error("{title} has no ready-made manifest; its Helm chart makes one for your cluster")]
-    Rendered { title: &'static str },
+    /// The project publishes a Helm chart instead of a manifest, and the named version is too far from the built-in one.
+    #[error(
+        "this program has the manifest of {title} {pinned}, which fits only the patch releases of that version"
+    )]
+    Rendered { title: &'static str, pinned: &'static str },
+    /// Helm or an operator manages the running plugin.
+    #[error("{title} belongs to {manager}")]
+    OfOthers { title: String, manager: String },
+    /// The named variant differs from the running one.
+    #[error("{title} runs in its usual variant, and a change would disconnect all Pods")]
+    OtherVariant { title: &'static str },
+    /// Cilium is to replace a kube-proxy that exists.
+    #[error("this cluster has kube-proxy, which Cilium would work against")]
+    HasKubeProxy,
     #[error("{origin} cannot be used as the network of a cluster")]
     Manifest { origin: String, source: ManifestError },
     #[error("this cluster has no Pod range, from which this network plugin takes its addresses")]
@@ -191,7 +200,12 @@ impl Explain for NetworkError {
             Self::Manifest { .. } | Self::UnknownKind { .. } => "network.manifest",
             Self::NoPodRange => "network.no-pod-range",
             Self::NoBridgeFilter => "network.no-module",
-            Self::Second { .. } | Self::Moved { .. } | Self::Configuration { .. } => "network.second",
+            Self::Second { .. }
+            | Self::Moved { .. }
+            | Self::Configuration { .. }
+            | Self::OfOthers { .. }
+            | Self::OtherVariant { .. }
+            | Self::HasKubeProxy => "network.second",
             Self::Newer { .. } => "network.newer",
             Self::Windows(_) => "network.windows",
             Self::Unconfirmed(_) => "network.unconfirmed",
@@ -229,9 +243,10 @@ impl Explain for NetworkError {
             Self::Changed { .. } => {
                 "nothing of it was applied; try another network or proxy, or give the path of a manifest that you trust".into()
             }
-            Self::Rendered { .. } => {
-                format!("make the manifest, and apply it:\n{MAKE_CILIUM}\nkubewright network apply cilium.yaml")
-            }
+            Self::Rendered { .. } => "install other versions from the Helm chart: docs/guides/pod-networks.md".into(),
+            Self::OfOthers { .. } => "change its version and its settings there".into(),
+            Self::OtherVariant { .. } => "name the network without its variant; the plugin's own guide describes a migration".into(),
+            Self::HasKubeProxy => "use the network cilium, or create the cluster with: kubewright init --network cilium-without-kube-proxy".into(),
             Self::Manifest { source, .. } => source.help(),
             Self::Windows(source) => source.help(),
             Self::Unconfirmed(source) => source.help.clone(),
@@ -252,7 +267,7 @@ impl Explain for NetworkError {
             Self::Customized { .. } => {
                 "apply a newer manifest that has them: kubewright network apply FILE; to give them up, use --force".into()
             }
-            Self::Newer { .. } => "to go back to an older version, give its manifest as a file".into(),
+            Self::Newer { .. } => "to go back, name the version, as in flannel@v0.27.4, or give its manifest as a file".into(),
             Self::Configuration { path } => {
                 let aside = format!("{}.disabled", path.display());
                 format!(
@@ -289,6 +304,9 @@ impl Explain for NetworkError {
             | Self::NoPodRange => ExitStatus::Validation,
             Self::NoBridgeFilter => ExitStatus::Preflight,
             Self::Second { .. }
+            | Self::OfOthers { .. }
+            | Self::OtherVariant { .. }
+            | Self::HasKubeProxy
             | Self::Moved { .. }
             | Self::Newer { .. }
             | Self::Customized { .. }

@@ -4,7 +4,7 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use serde_json::Value;
 
-use super::manifest::fields_at;
+use crate::config::object_file::fields_at;
 
 /// Fills in the termination message of restarted containers that have none, with the last line of their log.
 pub(super) async fn add_last_words(client: &Client, pod: &mut Value) {

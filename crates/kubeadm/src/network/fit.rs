@@ -6,9 +6,10 @@ use serde_json::{Value, json};
 
 use super::error::ManifestError;
 use super::known::{Known, Settings};
-use super::manifest::{Manifest, fields_at};
+use super::manifest::Manifest;
 use super::ranges::PodRanges;
 use super::ranges::are_chosen_for;
+use crate::config::object_file::fields_at;
 
 /// The annotation with a digest of the ConfigMaps. A DaemonSet replaces its Pods when its template changes, but not when a
 /// ConfigMap does.

@@ -3,7 +3,6 @@
 //!
 //! Other plugins can be installed from their manifests, and are named after their DaemonSet.
 
-use super::error::NetworkError;
 use super::published::{Published, published};
 
 /// A known network plugin.
@@ -31,13 +30,24 @@ pub(super) enum Settings {
     Cilium,
 }
 
-/// A name that users can give, and the plugin and backend that it stands for.
+/// A name that users can give, and the plugin and variant that it stands for.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Choice {
     pub name: &'static str,
     pub(super) network: &'static Known,
-    /// The Flannel backend, if it differs from the one in the manifest.
-    pub(super) backend: Option<&'static str>,
+    pub(super) variant: Variant,
+}
+
+/// How a network differs from its plugin's manifest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Variant {
+    Usual,
+    /// Flannel with routes instead of VXLAN.
+    HostGateway,
+    /// Calico with VXLAN instead of BGP and IP in IP.
+    Vxlan,
+    /// Cilium serves Services.
+    WithoutKubeProxy,
 }
 
 pub(super) const FLANNEL: Known = Known {
@@ -64,28 +74,18 @@ pub(super) const CILIUM: Known = Known {
     settings: Settings::Cilium,
 };
 
-/// The command that renders Cilium's manifest, which its project does not publish.
-pub const MAKE_CILIUM: &str = "helm template cilium cilium --repo https://helm.cilium.io --namespace kube-system --set \
-                               ipam.mode=kubernetes > cilium.yaml";
-
 /// Every name that `network apply` and `init --network` take.
-pub const CHOICES: [Choice; 4] = [
-    Choice { name: "flannel", network: &FLANNEL, backend: None },
-    Choice { name: "flannel-host-gw", network: &FLANNEL, backend: Some("host-gw") },
-    Choice { name: "calico", network: &CALICO, backend: None },
-    Choice { name: "cilium", network: &CILIUM, backend: None },
+pub const CHOICES: [Choice; 6] = [
+    Choice { name: "flannel", network: &FLANNEL, variant: Variant::Usual },
+    Choice { name: "flannel-host-gw", network: &FLANNEL, variant: Variant::HostGateway },
+    Choice { name: "calico", network: &CALICO, variant: Variant::Usual },
+    Choice { name: "calico-vxlan", network: &CALICO, variant: Variant::Vxlan },
+    Choice { name: "cilium", network: &CILIUM, variant: Variant::Usual },
+    Choice { name: "cilium-without-kube-proxy", network: &CILIUM, variant: Variant::WithoutKubeProxy },
 ];
 
 /// DaemonSets that install a CNI configuration but rely on another plugin for the network.
 pub(super) const COMPANIONS: [&str; 2] = ["kube-multus-ds", "istio-cni-node"];
-
-impl Choice {
-    /// Fails for a network whose manifest the user has to render.
-    pub fn require_manifest(&self) -> Result<(), NetworkError> {
-        let missing = NetworkError::Rendered { title: self.network.title };
-        self.network.published().map(drop).ok_or(missing)
-    }
-}
 
 impl Known {
     /// The plugin whose DaemonSet has this name.

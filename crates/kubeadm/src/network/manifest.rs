@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 use super::agent::Agent;
 use super::error::ManifestError;
 use super::fit::FLANNEL;
+use crate::config::object_file::{self, kind, rank};
 
 /// The objects of a network plugin.
 #[derive(Clone, Debug, PartialEq)]
@@ -12,23 +13,10 @@ pub struct Manifest {
     pub(super) objects: Vec<Value>,
 }
 
-/// The kinds that are applied first, in order, because other objects depend on them.
-const ORDER: [&[&str]; 5] = [
-    &["Namespace", "PriorityClass"],
-    &["CustomResourceDefinition"],
-    &["ServiceAccount", "Secret", "ConfigMap", "ClusterRole", "Role"],
-    &["ClusterRoleBinding", "RoleBinding"],
-    &["Service"],
-];
-const WORKLOADS: [&str; 3] = ["Deployment", "StatefulSet", "DaemonSet"];
-
 impl Manifest {
     /// Reads YAML or JSON.
     pub fn parse(text: &str) -> Result<Self, ManifestError> {
-        let mut objects = Vec::new();
-        for document in yaml::parse_documents(text)? {
-            flatten(document.root.to_json(), document.first_line, &mut objects)?;
-        }
+        let mut objects = object_file::parse(text)?;
         if objects.is_empty() {
             return Err(ManifestError::Empty);
         }
@@ -77,63 +65,6 @@ impl Manifest {
 pub(super) fn backend_in(config_map: &Value) -> Option<Value> {
     let mut settings: Value = serde_json::from_str(config_map["data"][FLANNEL].as_str()?).ok()?;
     settings.get_mut("Backend").map(Value::take)
-}
-
-pub(super) fn kind(object: &Value) -> &str {
-    object["kind"].as_str().unwrap_or_default()
-}
-
-fn rank(kind: &str) -> usize {
-    match ORDER.iter().position(|kinds| kinds.contains(&kind)) {
-        Some(place) => place,
-        None => ORDER.len() + usize::from(WORKLOADS.contains(&kind)),
-    }
-}
-
-/// Adds an object, or the items of a list. A document with only comments is skipped.
-fn flatten(mut object: Value, line: usize, objects: &mut Vec<Value>) -> Result<(), ManifestError> {
-    if object.is_null() {
-        return Ok(());
-    }
-    if object["metadata"]["name"].is_null()
-        && let Some(Value::Array(items)) = object.get_mut("items").map(Value::take)
-    {
-        return items.into_iter().try_for_each(|item| flatten(item, line, objects));
-    }
-    let is_word = |value: &Value, further: &str| {
-        let letters = |letter: char| letter.is_ascii_alphanumeric() || further.contains(letter);
-        value.as_str().is_some_and(|text| !text.is_empty() && text.chars().all(letters))
-    };
-    let metadata = &object["metadata"];
-    let missing = [
-        ("apiVersion", is_word(&object["apiVersion"], "./-")),
-        ("kind", is_word(&object["kind"], "")),
-        ("metadata.name", is_word(&metadata["name"], "-.:")),
-        ("metadata.namespace", metadata["namespace"].is_null() || is_word(&metadata["namespace"], "-")),
-    ];
-    if let Some((field, _)) = missing.into_iter().find(|(_, is_right)| !is_right) {
-        return Err(ManifestError::NoObject { line, field });
-    }
-    // The API server sets these fields, and rejects them in a request.
-    for (path, field) in
-        [(&[][..], "status"), (&["metadata"], "managedFields"), (&["metadata"], "creationTimestamp")]
-    {
-        fields_at(&mut object, path).map(|fields| fields.remove(field));
-    }
-    objects.push(object);
-    Ok(())
-}
-
-/// The object at `path`, which is created if it is missing. Returns `None` if a value of another type is there.
-pub(super) fn fields_at<'a>(object: &'a mut Value, path: &[&str]) -> Option<&'a mut Map<String, Value>> {
-    let inner = path.iter().try_fold(object, |outer, name| {
-        let inner = outer.as_object_mut()?.entry(*name).or_insert(Value::Null);
-        if inner.is_null() {
-            *inner = Map::new().into();
-        }
-        Some(inner)
-    });
-    inner?.as_object_mut()
 }
 
 #[cfg(test)]

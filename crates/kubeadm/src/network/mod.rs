@@ -19,6 +19,8 @@ mod published;
 mod ranges;
 mod source;
 mod status;
+mod traffic;
+mod variant;
 mod windows;
 pub mod windows_start;
 
@@ -32,17 +34,20 @@ use crate::Context;
 use crate::config::load;
 use crate::config::stored_config::StoredMaps;
 
+pub use agent::HELM_RELEASE;
 pub use apply::{Applied, ApplyRequest, Change, apply, require};
 pub use configurations::{first as configuration, is_set_up};
 pub use error::NetworkError;
-pub use known::{CHOICES, MAKE_CILIUM};
+pub use known::CHOICES;
 pub(crate) use placement::{Placement, placement};
 pub use ranges::choose as choose_range;
 pub use source::Source;
 pub use status::{
-    AgentPod, Dns, Kubelet, NetworkStatus, NodeStatus, Plugin, has_failed, observe, observe_with,
+    AgentPod, Dns, Kubelet, NetworkStatus, NodeStatus, Plugin, agents, has_failed, observe, observe_with,
     reason as trouble,
 };
+pub use traffic::Traffic;
+pub use variant::follow_endpoint;
 pub(crate) use windows::find as find_daemon_set;
 pub use windows::{WindowsRequest, other_transport, serves_windows};
 
@@ -54,6 +59,15 @@ pub struct NetworkReport {
     pub range: String,
     /// The DaemonSets of Flannel and kube-proxy for Windows nodes.
     pub for_windows: Vec<Plugin>,
+    /// Which nodes respond through the Pod network.
+    pub traffic: Traffic,
+}
+
+impl NetworkReport {
+    /// The first reason why the Pod network or DNS does not work.
+    pub fn obstacle(&self) -> Option<String> {
+        self.status.obstacle().or_else(|| self.traffic.obstacle())
+    }
 }
 
 /// Returns the status of the cluster's network. Waits up to `patience` for the network to work.
@@ -64,6 +78,7 @@ pub async fn status(
 ) -> Result<NetworkReport, NetworkError> {
     let client = open(context, kubeconfig).await?;
     let range = cluster_configuration(context, &client).await?.networking.pod_subnet;
+    let deadline = Deadline::after(patience);
     let found = if patience.is_zero() {
         status::observe(&client).await?
     } else {
@@ -74,7 +89,11 @@ pub async fn status(
         let installed = windows::Installed::observe(&client, namespace).await?;
         for_windows.extend(installed.all().map(agent::Agent::of_windows).map(status::plugin));
     }
-    Ok(NetworkReport { status: found, range, for_windows })
+    let (mut traffic, mut poll) = (Traffic::observe(context.host, &client).await?, Poll::patient());
+    while !traffic.blocked.is_empty() && !patience.is_zero() && poll.pause(deadline).await {
+        traffic = Traffic::observe(context.host, &client).await?;
+    }
+    Ok(NetworkReport { status: found, range, for_windows, traffic })
 }
 
 async fn open(context: Context<'_>, path: &Path) -> Result<Client, NetworkError> {

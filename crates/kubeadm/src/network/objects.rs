@@ -1,12 +1,11 @@
 //! Applies the objects of a manifest. A server-side dry run finds rejections before anything is changed.
 
-use std::collections::BTreeMap;
-
-use cluster::kube::{ApiError, Client, Deadline, FieldManager, ObjectPath, Poll, ServedKind, Storage};
+use cluster::kube::{ApiError, Client, Deadline, FieldManager, ObjectPath, Poll, ServedKinds, Storage};
 use serde_json::Value;
 
 use super::error::NetworkError;
-use super::manifest::{Manifest, fields_at, kind};
+use super::manifest::Manifest;
+use crate::config::object_file::{fields_at, kind, substance};
 
 const DEFINITION: &str = "CustomResourceDefinition";
 
@@ -16,14 +15,13 @@ pub(super) struct Applier<'a> {
     manager: FieldManager,
     /// The name of an object whose fields are overwritten even without `--force`.
     pub forced: Option<&'static str>,
-    /// A cache of the kinds that the cluster serves, by group and version.
-    kinds: BTreeMap<String, Vec<ServedKind>>,
+    kinds: ServedKinds,
 }
 
 impl<'a> Applier<'a> {
     pub fn new(client: &'a Client, takes_over: bool) -> Self {
         let manager = FieldManager { name: "kubewright-network", takes_over };
-        Self { client, manager, forced: None, kinds: BTreeMap::new() }
+        Self { client, manager, forced: None, kinds: ServedKinds::default() }
     }
 
     fn manager_of(&self, object: &Value) -> FieldManager {
@@ -97,17 +95,9 @@ impl<'a> Applier<'a> {
     /// The API path of an object; `None` if the cluster does not serve its kind. As with kubectl, the default namespace is
     /// `default`.
     async fn locate(&mut self, object: &mut Value) -> Result<Option<ObjectPath>, NetworkError> {
-        let version = object["apiVersion"].as_str().unwrap_or_default().to_owned();
-        let find = |kinds: &[ServedKind]| kinds.iter().find(|served| served.kind == kind(object)).cloned();
-        let served = match self.kinds.get(&version).and_then(|kinds| find(kinds)) {
-            Some(served) => served,
-            None => {
-                let kinds = self.client.served_kinds(&version).await?;
-                let found = find(&kinds);
-                self.kinds.insert(version, kinds);
-                let Some(served) = found else { return Ok(None) };
-                served
-            }
+        let version = object["apiVersion"].as_str().unwrap_or_default();
+        let Some(served) = self.kinds.find(self.client, version, kind(object)).await? else {
+            return Ok(None);
         };
         if served.namespaced && object["metadata"]["namespace"].is_null() {
             let metadata = fields_at(object, &["metadata"]);
@@ -115,16 +105,4 @@ impl<'a> Applier<'a> {
         }
         Ok(Some(ObjectPath::served(object, &served).map_err(ApiError::from)?))
     }
-}
-
-/// An object without its status and the metadata that the API server maintains.
-fn substance(mut object: Value) -> Value {
-    if let Some(fields) = object.as_object_mut() {
-        fields.remove("status");
-    }
-    if let Some(metadata) = fields_at(&mut object, &["metadata"]) {
-        metadata
-            .retain(|field, _| !["managedFields", "resourceVersion", "generation"].contains(&field.as_str()));
-    }
-    object
 }

@@ -23,7 +23,7 @@ impl Source {
         read: impl FnOnce(&std::path::Path) -> Option<String>,
     ) -> Option<&'static str> {
         match self {
-            Self::Known(choice) => Some(choice.name),
+            Self::Known(choice, _) => Some(choice.name),
             Self::File(path) => usual(&read(path)?),
             Self::Url(_) => None,
         }

@@ -32,6 +32,8 @@ pub struct Plugin {
     pub version: Option<String>,
     /// The DaemonSet, as `namespace/name`.
     pub daemon_set: String,
+    /// The Helm release or the operator that manages the plugin.
+    pub manager: Option<String>,
     /// The numbers of desired, up-to-date and available Pods.
     pub wanted: u64,
     pub updated: u64,
@@ -134,7 +136,7 @@ fn shortened(reason: &str) -> String {
 }
 
 /// All DaemonSets of network plugins in the cluster. More than one is a misconfiguration.
-pub(super) async fn agents(client: &Client) -> Result<Vec<Value>, ApiError> {
+pub async fn agents(client: &Client) -> Result<Vec<Value>, ApiError> {
     let mut found = daemon_sets(client).await?;
     found.retain(|daemon_set| Agent::of(daemon_set).is_some());
     Ok(found)
@@ -210,6 +212,7 @@ pub(super) fn plugin(agent: Agent<'_>) -> Plugin {
         title: agent.title(),
         version: agent.version().map(str::to_owned),
         daemon_set: agent.path(),
+        manager: agent.manager(),
         wanted: status("desiredNumberScheduled"),
         updated: status("updatedNumberScheduled"),
         available: status("numberAvailable"),

@@ -13,8 +13,9 @@ use super::agent::Agent;
 use super::error::{ManifestError, WindowsError};
 use super::fit::{CONFIGURATION, FLANNEL};
 use super::known;
-use super::manifest::{Manifest, fields_at, kind};
+use super::manifest::Manifest;
 use super::placement::{Placement, placement};
+use crate::config::object_file::{fields_at, kind};
 
 /// The VXLAN network and port of Flannel for Linux, unless its settings name others.
 const LINUX_DEFAULTS: (u64, u64) = (1, 8472);

@@ -31,6 +31,7 @@ pub(crate) enum UpgradeCheck {
     Downgrade,
     Nodes,
     Hosts,
+    ProxyMode,
     Budgets,
     StoredObjects,
     Webhooks,
@@ -61,6 +62,7 @@ kinds! {
         Downgrade: "Downgrade", Code("upgrade.downgrade");
         Nodes: "Nodes", Code("upgrade.nodes");
         Hosts: "Hosts", Code("upgrade.hosts");
+        ProxyMode: "KubeProxyMode", Code("upgrade.kube-proxy-mode");
         Budgets: "PodDisruptionBudgets", Code("upgrade.budgets");
         StoredObjects: "StoredObjects", Code("upgrade.stored-objects");
         Webhooks: "Webhooks", Code("upgrade.webhooks");

@@ -107,6 +107,7 @@ names! {
     KUBERNETES_VERSION: str = "kubernetes-version",
     MANIFEST_EDITS: str = "manifest-edits",
     MODE: str = "mode",
+    MANIFESTS_OF: str = "manifests-of",
     NAME: str = "name",
     NETWORK: str = "network",
     NEW_CONFIG: str = "new-config",

@@ -78,6 +78,7 @@ pub enum Certs {
 #[derive(Clone, Copy, Debug)]
 pub enum Cluster {
     Agent,
+    Relay,
     Apply,
     Down,
     Drift,

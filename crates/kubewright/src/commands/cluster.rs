@@ -21,14 +21,16 @@ mod still_needed;
 mod story;
 mod supplies;
 
+use std::collections::BTreeSet;
 use std::env::current_exe;
-use std::io::stdin;
+use std::io::{stdin, stdout};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use cluster::artifacts::layout::THIS_PROGRAM;
 use fleet::batches::Batches;
-use fleet::file::ClusterFile;
+use fleet::file::{ClusterFile, MANIFESTS_SIZE_LIMIT};
 use fleet::hosts::{Arrival, Fleet};
 use fleet::plan::{Action, FleetState, Plan};
 use fleet::programs::Programs;
@@ -46,6 +48,8 @@ use crate::cli::task::{Cluster, Task};
 use crate::render;
 
 const EXAMPLE: &str = include_str!("cluster.yaml");
+const FILE_HELP: &str = "see: kubewright cluster --help; an example: kubewright cluster example";
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs a command of the group.
 pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
@@ -55,6 +59,13 @@ pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
             Ok(())
         }
         Cluster::Agent => wait(fleet::agent::serve(command.context, stdin(), render::print)),
+        Cluster::Relay => {
+            let address = command.invocation.positionals.first().map_or("", String::as_str);
+            let unreachable = |e| {
+                Failure::plain(Code("cluster.unreachable"), format!("cannot connect to {address}: {e}"), None)
+            };
+            fleet::connection::serve_relay(address, stdin(), stdout()).map_err(unreachable)
+        }
         Cluster::Plan => plan::run(command),
         Cluster::Apply => apply::run(command),
         Cluster::Drift => drift::run(command),
@@ -80,17 +91,27 @@ pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
 
 /// Reads and parses the cluster file that the command line names.
 fn file(command: &Command<'_>) -> Result<(PathBuf, ClusterFile), Failure> {
-    let help = || Some("see: kubewright cluster --help; an example: kubewright cluster example".into());
     let path = command.invocation.positionals.first().map(PathBuf::from);
-    let path = path.ok_or_else(|| {
-        Failure::invalid(Code("cluster.usage"), "name the file that describes the cluster", help())
-    })?;
-    let text = command.context.host.read_text(&path).map_err(|e| Failure::of(&e))?;
-    let missing =
-        || Failure::invalid(Code("cluster.usage"), format!("{} does not exist", path.display()), help());
-    let text = document::text(&path, text.ok_or_else(missing)?).map_err(|e| Failure::of(&e))?;
-    let found = parse(command, &path, &text)?;
+    let path = path.ok_or_else(|| usage("name the file that describes the cluster", FILE_HELP))?;
+    let found = parse(command, &path, &read(command, &path)?)?;
     Ok((path, found))
+}
+
+/// Reads the text of a cluster file.
+fn read(command: &Command<'_>, path: &Path) -> Result<String, Failure> {
+    let text = command.context.host.read_text(path).map_err(|e| Failure::of(&e))?;
+    let missing = || usage(format!("{} does not exist", path.display()), FILE_HELP);
+    document::text(path, text.ok_or_else(missing)?).map_err(|e| Failure::of(&e))
+}
+
+/// The images that the field `manifests` of a cluster file names. The file's bundle need not exist.
+pub(super) fn images_of_manifests(command: &Command<'_>, path: &Path) -> Result<BTreeSet<String>, Failure> {
+    let mut file = ClusterFile::parse(path, &read(command, path)?).map_err(|e| Failure::of(&e))?;
+    if file.manifests.is_none() {
+        return Err(usage(format!("{} has no field manifests", path.display()), "leave out --manifests-of"));
+    }
+    read_manifests(command, path, &mut file)?;
+    file.images_of_manifests().map_err(|e| Failure::of(&e))
 }
 
 /// Parses a cluster file, and reads the patches and bundles that it names.
@@ -109,7 +130,22 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
     ) {
         warn(command, found.read_features(path, command.context.host).map_err(|e| Failure::of(&e))?);
     }
+    if matches!(
+        command.invocation.task,
+        Task::Cluster(Cluster::Plan | Cluster::Apply | Cluster::Restore | Cluster::Up | Cluster::Scale)
+    ) {
+        read_manifests(command, path, &mut found)?;
+    }
     Ok(found)
+}
+
+/// Reads and downloads what the field `manifests` names.
+fn read_manifests(command: &Command<'_>, path: &Path, file: &mut ClusterFile) -> Result<(), Failure> {
+    let download = |url: &str| {
+        let fetched = wait(command.context.fetch_at_most(url, MANIFESTS_SIZE_LIMIT, DOWNLOAD_TIMEOUT));
+        fetched.map_err(|failure| failure.diagnostic.one_line())?.map_err(|e| e.to_string())
+    };
+    file.read_manifests(path, command.context.host, &download).map_err(|e| Failure::of(&e))
 }
 
 /// Returns the failure for an invalid command line.
@@ -182,6 +218,11 @@ fn compare<'f>(
     let running = plan.member.as_ref().map(|_| &seen.cluster);
     warn(command, file.size_warnings(running, plan.unlisted.len()));
     warn(command, fleet::plan::runtime_warnings(file, &seen));
+    warn(command, seen.manifests.warnings.clone());
+    warn(
+        command,
+        seen.manifests.refusals.iter().cloned().map(kubeadm::config::user_file::as_warning).collect(),
+    );
     Ok((fleet, seen, plan))
 }
 

@@ -23,6 +23,17 @@ endpoint: proxy
 # The Pod network: `kubewright network apply --help` lists them.
 network: flannel
 
+# Add-ons, in the order in which they are applied. What an entry no longer has is removed; without the whole field, nothing is.
+# manifests:
+# - {name: policies, from: policies/, namespace: apps, timeout: 10m}
+# - {name: metallb, from: "https://example.org/metallb-native.yaml", sha256: DIGEST}
+# - name: metrics-server
+#   chart: metrics-server
+#   repository: https://kubernetes-sigs.github.io/metrics-server
+#   version: 3.13.0
+#   valuesFiles: [metrics-server.yaml]
+#   values: {replicas: 2}
+
 # Sizes of CoreDNS, kube-proxy, or any other Deployment or DaemonSet. What an autoscaler or a person has set stays.
 addons: []
 # - {name: coredns, replicas: 4, memory: 340Mi, memoryRequest: 140Mi}

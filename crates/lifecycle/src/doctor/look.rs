@@ -209,11 +209,12 @@ impl<'a> Look<'a> {
             utility::shortage(host),
             async {
                 match client {
-                    Some(client) => {
-                        timeout(patience, Objects::gather(client, status, node.as_deref(), &failed))
-                            .await
-                            .ok()
-                    }
+                    Some(client) => timeout(
+                        patience,
+                        Objects::gather(context.host, client, status, node.as_deref(), &failed),
+                    )
+                    .await
+                    .ok(),
                     None => None,
                 }
             },

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use jiff::Timestamp;
-use kubeadm::network::Kubelet;
+use kubeadm::network::{Kubelet, Traffic};
 use kubeadm::observed::node_object::created;
 use serde_json::Value;
 use tokio::net::TcpStream;
@@ -52,6 +52,8 @@ pub(super) struct Objects {
     pub missing_join_rights: Vec<&'static str>,
     /// Ready nodes whose kubelet is unreachable from here, each with the address that was tried.
     pub unreachable: Vec<(String, String)>,
+    /// Which nodes respond through the Pod network.
+    pub traffic: Traffic,
     pub load: Load,
     /// Gathered only if the cluster has Windows nodes.
     pub windows: Option<WindowsObjects>,
@@ -116,6 +118,7 @@ pub(super) struct Webhook {
 
 impl Objects {
     pub async fn gather(
+        host: &dyn host::Observe,
         client: &Client,
         status: &Status,
         node: Option<&str>,
@@ -128,13 +131,16 @@ impl Objects {
             failed.unless_failed(format_args!("the {kind}s"), listed.await)
         };
         let nodes = status.cluster.as_ref().map(|view| view.nodes.as_slice()).unwrap_or_default();
-        let ((pods, load), requests, unreachable, windows) = tokio::join!(
+        let ((pods, load), requests, traffic, unreachable, windows) = tokio::join!(
             async {
                 let pods = system_pods(client).await;
                 let load = Load::gather(client, pods.as_deref().unwrap_or_default()).await;
                 (pods, load)
             },
             open_requests(client),
+            async {
+                if nodes.len() > 1 { Traffic::observe(host, client).await } else { Ok(Traffic::default()) }
+            },
             unreachable(if status.has_control_plane { nodes } else { &[] }),
             async {
                 nodes.iter().find(|node| node.is_windows)?;
@@ -183,6 +189,9 @@ impl Objects {
                 Vec::new()
             },
             unreachable,
+            traffic: failed
+                .unless_failed("whether packets get through the Pod network", traffic)
+                .unwrap_or_default(),
             windows,
         }
     }

@@ -150,6 +150,7 @@ fn healthy() -> Case {
                 ..Load::default()
             },
             unreachable: Vec::new(),
+            traffic: Default::default(),
             windows: None,
         },
     }

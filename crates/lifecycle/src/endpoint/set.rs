@@ -124,6 +124,9 @@ pub(super) async fn publish(
     let url = format!("https://{address}");
     published::publish(client, &url).await?;
     published::point_kube_proxy(client, &url, stays).await?;
+    let not_moved =
+        |source| EndpointError::Api { context: "cannot give the endpoint to the Pod network", source };
+    kubeadm::network::follow_endpoint(client, address).await.map_err(not_moved)?;
     // The configuration comes last: it tells a later run whether anything is left to do.
     published::store_configuration(client, |text| edited(text, address, former)).await
 }

@@ -106,6 +106,9 @@ pub enum NodeError {
     /// The cluster file contains an unknown setting.
     #[error("the documents for kubeadm in the file are wrong: {reason}")]
     UnknownSetting { reason: String },
+    /// The kernels of these nodes lack what kube-proxy's mode nftables needs.
+    #[error("kube-proxy's mode nftables needs Linux 5.13, and these nodes have an older kernel: {nodes}")]
+    OldKernels { nodes: String },
     /// A manifest from before an upgrade cannot be restored.
     #[error("{component} has the image {present} now, and had {kept} when the settings were noted")]
     OtherImage { component: &'static str, kept: String, present: String },
@@ -167,6 +170,7 @@ impl Explain for NodeError {
             Self::MissingFile { .. } => Code("node.missing-file"),
             Self::NotShown { .. } => Code("node.not-listed"),
             Self::UnknownSetting { .. } => Code("node.unknown-setting"),
+            Self::OldKernels { .. } => Code("cluster.kube-proxy"),
             Self::SignedElsewhere { .. } => Code("endpoint.certificate"),
             Self::Record(_) | Self::Notes { .. } => Code("record.unusable"),
             Self::Host(_)
@@ -196,6 +200,7 @@ impl Explain for NodeError {
                     .into()
             }
             Self::KubeletArguments { .. } => "correct its kubeletExtraArgs in the cluster file".into(),
+            Self::OldKernels { .. } => "upgrade their kernels, or keep the mode iptables".into(),
             Self::NoNode { .. } => "run the command on a node, as root".into(),
             Self::NoKubeconfig { .. } => {
                 "copy /etc/kubernetes/admin.conf from a control-plane node, and name it with --kubeconfig".into()

@@ -11,6 +11,7 @@ pub mod host_lock;
 mod known;
 pub mod labels_and_taints;
 pub mod lost;
+pub mod manifests;
 pub mod own_settings;
 pub mod patch;
 pub mod prepare;

@@ -53,6 +53,13 @@ pub(super) async fn reconcile(context: Context<'_>, node: &ThisNode) -> Result<O
         client.find(&ObjectPath::collection("apps/v1", "DaemonSet", KUBE_SYSTEM)?.named("kube-proxy")).await
     })
     .await?;
+    if patiently(async || kubeadm::network::agents(client).await)
+        .await?
+        .iter()
+        .any(|agent| agent["metadata"]["name"] == "cilium")
+    {
+        context.say("Cilium needs up to two minutes to notice the restored data. Until then, some Pods may have no traffic.");
+    }
     let image = proxy.as_ref().and_then(|it| it.pointer("/spec/template/spec/containers/0/image")?.as_str());
     let is_behind =
         was_stale || image.is_some_and(|image| image_reference::tag(image).replace('_', "+") != version);

@@ -18,6 +18,10 @@ use super::finding::Kind;
 use super::schema::{Dialect, Object, Problem, decode, encode};
 use crate::release::Release;
 
+/// The warning for a cluster whose kube-proxy uses IPVS (KEP-5495).
+pub const IPVS_ENDS: &str =
+    "kube-proxy uses the mode ipvs, which Kubernetes plans to turn off in v1.40, and to remove in v1.43";
+
 /// A component that has its own configuration document.
 #[derive(Clone, Copy, Debug)]
 pub struct Component {

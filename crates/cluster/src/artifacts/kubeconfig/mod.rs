@@ -88,6 +88,13 @@ impl Kubeconfig {
         }
     }
 
+    /// A kubeconfig whose user gets credentials from a plugin. `plugin` is the value of the field `exec`.
+    pub fn with_plugin(cluster: Cluster, plugin: Value) -> Self {
+        let mut kubeconfig = Self::default();
+        kubeconfig.adopt("default", cluster, User(Map::from_iter([("exec".to_owned(), plugin)])));
+        kubeconfig
+    }
+
     /// Keeps only the cluster, without a name: the form in which `cluster-info` is published.
     pub fn for_cluster_info(cluster: Cluster) -> Self {
         Self { clusters: [(String::new(), cluster)].into(), ..Self::default() }

@@ -1,7 +1,6 @@
 //! Converts cluster-wide variables into kubeadm documents.
 
 use cluster::api::endpoint::join_host_port;
-use kubeadm::network::MAKE_CILIUM;
 use serde_json::{Map, Value, json};
 
 use super::targets::{self, CLUSTER, KUBELET, OIDC, PROXY, SERVERS, TARGETS, TLS, Target};
@@ -11,9 +10,7 @@ use crate::draft::foreign::text;
 use crate::draft::{Draft, without_holder};
 
 /// The Pod networks, each by its name in Kubespray and in the cluster file.
-const NETWORKS: [(&str, &str); 3] = [("calico", "calico"), ("cilium", CILIUM), ("flannel", "flannel")];
-/// The file name for the manifest of Cilium, which the user has to create.
-const CILIUM: &str = "cilium.yaml";
+const NETWORKS: [(&str, &str); 3] = [("calico", "calico"), ("cilium", "cilium"), ("flannel", "flannel")];
 /// Network and variable: if the variable is true, something else replaces kube-proxy. An empty network matches any.
 const WITHOUT_PROXY: [(&str, &str); 4] = [
     ("", "kube_proxy_remove"),
@@ -44,10 +41,6 @@ pub fn convert(variables: &Variables, draft: &mut Draft) {
     let network = variables.text("kube_network_plugin").unwrap_or_else(|| "calico".into()).to_lowercase();
     draft.network =
         NETWORKS.iter().find(|(theirs, _)| *theirs == network).map(|(_, ours)| (*ours).to_owned());
-    if draft.network.as_deref() == Some(CILIUM) {
-        let place = variables.take("kube_network_plugin").and_then(|it| it.place);
-        draft.note(place, format!("create the manifest of Cilium beside the new file: {MAKE_CILIUM}"));
-    }
     if draft.network.is_none() {
         let place = variables.take("kube_network_plugin").and_then(|it| it.place);
         let message = format!("the network {network} is installed by its manifest: name it under network");

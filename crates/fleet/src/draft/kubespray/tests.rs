@@ -119,7 +119,7 @@ fn both_notations_of_an_inventory_say_the_same() {
             ("host_vars/node2.yml", "$ANSIBLE_VAULT;1.1;AES256\n3132\n"),
         ]);
         let (file, notes) = files.read(name);
-        assert_eq!((file.kubernetes_version.as_str(), file.network_name()), ("v1.36.1", Some("cilium.yaml")));
+        assert_eq!((file.kubernetes_version.as_str(), file.network_name()), ("v1.36.1", Some("cilium")));
         let [node1, node2, node3] = file.hosts.as_slice() else { panic!("{:?}", file.hosts) };
         assert_eq!((node1.role, node1.taints.clone()), (Role::ControlPlane, Some(Vec::new())));
         assert_eq!(node1.internal_address, "10.3.0.1".parse().ok());
@@ -137,7 +137,6 @@ fn both_notations_of_an_inventory_say_the_same() {
         let expected = [
             "host_vars/node2.yml: the file is encrypted",
             ": nodes cannot give themselves this label: kubectl label node node1 node2 node3 node-role.kubernetes.io/x=",
-            "k8s-cluster.yml:5:1: create the manifest of Cilium beside the new file: helm template",
             "k8s-cluster.yml:4:1: the mode ipvs of kube-proxy is deprecated",
             "k8s-cluster.yml:7:1: kube_image_repo has a value that only Ansible can compute",
             "all.yml:4:1: kube_reserved has no equivalent",

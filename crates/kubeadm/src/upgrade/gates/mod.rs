@@ -11,6 +11,7 @@ mod endpoint;
 pub(super) mod etcd;
 mod features;
 mod hosts;
+mod ipvs;
 mod nodes;
 mod selector;
 mod space;
@@ -65,6 +66,7 @@ pub(super) async fn look(scene: &Scene<'_>) -> Vec<Finding> {
     ];
     let mut findings = space::check(scene);
     findings.extend(features::check(scene));
+    findings.extend(ipvs::check(scene));
     findings.extend(arguments::check(scene));
     findings.extend(etcd);
     findings.extend(etcd::check_events(scene.context, &scene.config.cluster).await);

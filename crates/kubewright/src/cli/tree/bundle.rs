@@ -47,8 +47,9 @@ const CREATE: Command = Command::run(
             Flag::text(
                 "network",
                 "",
-                "Pod network whose images are added, so that the cluster needs no registry: flannel or flannel-host-gw.",
+                "Pod network to add, as 'network apply' takes it. The cluster then needs no registry for it, and gets the bundle's version.",
             ),
+            Flag::text("manifests-of", "", "Cluster file. The images that the entries of its field 'manifests' name are added."),
             Flag::text(
                 "output",
                 "",

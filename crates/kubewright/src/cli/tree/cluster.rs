@@ -30,7 +30,7 @@ const BATCHES: &[Flag] = &[
 pub const CLUSTER: Command = Command::group(
     "cluster",
     "Create and change a whole cluster from one file, over SSH",
-    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, super::patch::CLUSTER_PATCH, CLUSTER_RESTORE, CLUSTER_ROTATE_CA, CLUSTER_ROTATE_KEY, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, PATCHES],
+    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, super::patch::CLUSTER_PATCH, CLUSTER_RESTORE, CLUSTER_ROTATE_CA, CLUSTER_ROTATE_KEY, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, RELAY, PATCHES],
 )
 .long(
     r#"The file names the hosts, and what each of them is. This program copies itself to the hosts and runs there: it makes the same nodes
@@ -190,6 +190,15 @@ const AGENT: Command = Command::run(
     "Answer questions about this machine, as JSON; 'cluster plan' and 'cluster apply' run it on each host",
     &[],
 )
+.hidden();
+
+const RELAY: Command = Command::run(
+    Task::Cluster(Cluster::Relay),
+    "relay ADDRESS",
+    "Connect the standard streams to an API server; 'cluster apply' runs it on a host for Helm",
+    &[],
+)
+.takes(Positionals::AtMost(1))
 .hidden();
 
 const PATCHES: Command = Command::run(

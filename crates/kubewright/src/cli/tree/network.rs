@@ -15,14 +15,14 @@ pub const NETWORK: Command =
 pub const NETWORK_OF_INIT: Flag = Flag::text(
     "network",
     "",
-    "Pod network to install once the control plane runs: flannel, flannel-host-gw, or the path of a manifest; see \
+    "Pod network to install once the control plane runs: flannel, calico, cilium, a variant of these, or the path of a manifest; see \
      'network apply'. Without --pod-network-cidr, a free range is chosen.",
 )
 .offered(OURS);
 
 const APPLY: Command = Command::run(
     Task::Network(Network::Apply),
-    "apply {flannel | flannel-host-gw | calico | cilium | FILE | URL}",
+    "apply {NETWORK[@VERSION] | FILE | URL}",
     "Install or update the Pod network of a cluster",
     &[
         &[
@@ -47,8 +47,16 @@ const APPLY: Command = Command::run(
     r#"Installs a network plugin, or updates it: checks its manifest, gives it the Pod range of the cluster, applies it, and waits until
 all nodes are Ready and CoreDNS runs. Refuses to install a second network.
 
-flannel comes with the program. flannel-host-gw is the same for nodes in one layer-2 network, without VXLAN. For Calico and Cilium
-the command says how to get the manifest. Other plugins work with their manifests as well.
+NETWORK is one of:
+  flannel                     VXLAN, without NetworkPolicies
+  flannel-host-gw             routes instead of VXLAN, for nodes in one layer-2 network
+  calico                      BGP and IP in IP; the manifest is downloaded
+  calico-vxlan                VXLAN instead
+  cilium                      VXLAN; in a cluster without kube-proxy, Cilium serves Services too
+  cilium-without-kube-proxy   the same; with 'init --network', kube-proxy is left out
+
+Without VERSION, the version is that of this host's bundle, or else the one that is built into this program. A running network
+keeps its variant. One that Helm or an operator manages is refused. Other plugins work with their manifests as well.
 
 With --windows, Flannel uses VXLAN network 4096 at UDP port 4789 on all nodes, and Windows nodes get Flannel and kube-proxy. A
 running Flannel restarts for that, so the command asks first. Later runs keep these settings, also without --windows.
@@ -58,6 +66,7 @@ With --dry-run, prints the manifest that would be applied."#,
 .example(
     r#"  {program} network apply flannel
   {program} network apply flannel --windows
+  {program} network apply cilium@v1.20.5
   {program} network apply calico.yaml
 
   # Change the manifest, and apply it
@@ -77,4 +86,4 @@ const STATUS: Command = Command::run(
         PRINT,
     ],
 )
-.long("Shows the network plugin on each node, the Pod range and CoreDNS. Fails if Pods cannot reach each other yet.");
+.long("Shows the network plugin on each node, the Pod range and CoreDNS. On a node, it also sends packets through the Pod network to\nother nodes. Fails if a part is not ready, or if these packets do not arrive.");

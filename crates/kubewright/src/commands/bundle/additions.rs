@@ -1,51 +1,82 @@
-//! `bundle create --network`: the images of a Pod network, so that a cluster needs no registry for it.
+//! `bundle create --network` and `--manifests-of`: the images of a Pod network and of add-ons, so that a cluster needs no registry.
 
-use bundle::Content;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use bundle::{Content, ROOT};
 use dev::components;
+use downloads::full_reference;
+use kubeadm::network::Source;
 
 use super::{image_archive, usage};
 use crate::cli::names;
+use crate::commands::cluster::images_of_manifests;
 use crate::commands::components::unavailable;
 use crate::commands::private_cache::private_cache;
-use crate::commands::{Command, Failure};
+use crate::commands::{Command, Failure, wait};
 
-/// The networks whose manifest comes with this program. Both are Flannel.
-const NAMES: [&str; 2] = ["flannel", "flannel-host-gw"];
-/// The images in the Flannel manifest.
-const IMAGES: [&str; 2] =
-    ["ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1", "ghcr.io/flannel-io/flannel:v0.28.11"];
+/// The networks whose images can be compiled. Both are Flannel.
+const COMPILED: [&str; 2] = ["flannel", "flannel-host-gw"];
 
-/// The images that `--network` asks for.
-pub(super) fn images(command: &Command<'_>) -> Result<&'static [&'static str], Failure> {
-    match command.invocation.flags.string(names::NETWORK) {
-        "" => Ok(&[]),
-        name if NAMES.contains(&name) => Ok(&IMAGES),
-        name => Err(usage(format!(
-            "--network {name:?} is not known; a bundle can have {}; add the images of other networks with --source dir:PATH",
-            NAMES.join(" or ")
-        ))),
+/// What the two flags add to a bundle.
+pub(super) struct Additions {
+    /// The full references of the images.
+    pub images: BTreeSet<String>,
+    /// The manifest of a known network, which nodes then apply in this version.
+    pub manifest: Option<Content>,
+}
+
+impl Additions {
+    /// Reads or downloads the manifests that the flags name.
+    pub fn load(command: &Command<'_>) -> Result<Self, Failure> {
+        let flags = &command.invocation.flags;
+        let (mut images, manifest) = match flags.string(names::NETWORK) {
+            "" => Default::default(),
+            name => wait(Source::parse(name).for_bundle(command.context))?.map_err(|e| Failure::of(&e))?,
+        };
+        let file = Some(flags.string(names::MANIFESTS_OF)).filter(|path| !path.is_empty());
+        images.extend(
+            file.map(|path| images_of_manifests(command, Path::new(path))).transpose()?.into_iter().flatten(),
+        );
+        let content = |(path, text): (std::path::PathBuf, String)| Content {
+            path: format!("{ROOT}{}", path.strip_prefix("/").unwrap_or(&path).display()),
+            mode: 0o644,
+            source: bundle::Source::Text(text),
+        };
+        Ok(Self {
+            images: images.iter().map(|image| full_reference(image)).collect(),
+            manifest: manifest.map(content),
+        })
     }
 }
 
+/// The first of the two flags that the user has given.
+pub(super) fn given_flag(command: &Command<'_>) -> Option<&'static str> {
+    [names::NETWORK, names::MANIFESTS_OF]
+        .into_iter()
+        .find(|name| !command.invocation.flags.string(*name).is_empty())
+        .map(|name| name.text())
+}
+
+/// Fails unless the images that the flags ask for can be compiled. Returns whether there are any.
+pub(super) fn require_compilable(command: &Command<'_>) -> Result<bool, Failure> {
+    let (network, file) = (
+        command.invocation.flags.string(names::NETWORK),
+        command.invocation.flags.string(names::MANIFESTS_OF),
+    );
+    if file.is_empty() && (network.is_empty() || COMPILED.contains(&network)) {
+        return Ok(!network.is_empty());
+    }
+    Err(usage(format!(
+        "a compiled bundle can have {}; all other images must be downloaded",
+        COMPILED.join(" or ")
+    )))
+}
+
 /// Returns the images of Flannel, compiled from published source.
-pub(super) fn compiled(command: &Command<'_>, version: &str) -> Result<Vec<Content>, Failure> {
+pub(super) fn compile_flannel(command: &Command<'_>, version: &str) -> Result<Vec<Content>, Failure> {
     let images =
         components::ensure_flannel(&private_cache(command.context)?, version, &mut *command.progress());
     let images = images.map_err(unavailable)?;
     Ok(images.into_iter().map(|image| image_archive(&image.reference, image.archive.into())).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn the_images_are_those_of_the_manifest() {
-        let manifest = include_str!("../../../../kubeadm/src/network/published/kube-flannel.yml");
-        let named: BTreeSet<&str> =
-            manifest.lines().filter_map(|line| line.trim().strip_prefix("image: ")).collect();
-        assert_eq!(named, IMAGES.into());
-    }
 }

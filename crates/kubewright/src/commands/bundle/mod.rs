@@ -1,9 +1,9 @@
 //! `bundle`: everything that a node needs, in one file.
 
+mod additions;
 mod at_hand;
 mod containerd;
 mod downloader;
-mod network;
 pub(super) mod published;
 mod signatures;
 mod source_choice;
@@ -28,6 +28,7 @@ use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::{BundleRelease, ITSELF, Package, Pin, import_images, verify};
 use serde_json::json;
 
+use additions::Additions;
 pub use at_hand::version_at_hand;
 pub use containerd::fetch_runtime;
 use published::{News, Published, Wanted};
@@ -137,23 +138,29 @@ fn create(command: &Command<'_>) -> Result<(), Failure> {
     if let Some(other) = further.iter().find(|part| *part != TESTS) {
         return Err(usage(format!("--with {other:?} is not known; a bundle can have: {TESTS}")));
     }
-    let (named, of_network) = (flags.string(names::KUBERNETES_VERSION), network::images(command)?);
+    let named = flags.string(names::KUBERNETES_VERSION);
     let (version, contents, published) = match flags.string(names::SOURCE) {
         source @ ("" | RELEASE) => {
-            match download(command, Wanted { unsigned: of_network, ..Wanted::here(named, &PROGRAMS) })? {
-                Ok(contents) => contents,
-                Err(e) if source == RELEASE => return Err(Failure::of(&e)),
+            let Additions { images, manifest } = Additions::load(command)?;
+            let unsigned: Vec<&str> = images.iter().map(String::as_str).collect();
+            match download(command, Wanted { unsigned: &unsigned, ..Wanted::here(named, &PROGRAMS) })? {
+                Ok((version, contents, published)) => {
+                    (version, contents.map(|all| all.into_iter().chain(manifest).collect()), published)
+                }
+                Err(e) if source == RELEASE || additions::require_compilable(command).is_err() => {
+                    return Err(Failure::of(&e));
+                }
                 Err(e) => {
                     source_choice::agree_to_compile(command, &e, named)?;
-                    compile(command, named, of_network)?
+                    compile(command, named)?
                 }
             }
         }
-        MODULES => compile(command, named, of_network)?,
+        MODULES => compile(command, named)?,
         source => match source.strip_prefix(DIRECTORY) {
-            Some(directory) if !of_network.is_empty() => {
+            Some(directory) if let Some(flag) = additions::given_flag(command) => {
                 return Err(usage(format!(
-                    "--network cannot be used with {DIRECTORY}; put the images into {directory}/{IMAGES}"
+                    "--{flag} cannot be used with {DIRECTORY}; put the images into {directory}/{IMAGES}"
                 )));
             }
             Some(directory) => (named_version(named), of_directory(Path::new(directory)), None),
@@ -247,11 +254,12 @@ pub(super) fn compiled_release(named: &str) -> Result<String, Failure> {
     patch.map_or_else(newest, Ok).map_err(unavailable)
 }
 
-fn compile(command: &Command<'_>, named: &str, of_network: &[&str]) -> Result<Contents, Failure> {
+fn compile(command: &Command<'_>, named: &str) -> Result<Contents, Failure> {
+    let has_flannel = additions::require_compilable(command)?;
     let version = compiled_release(named)?;
     let set = components::ensure(&private_cache(command.context)?, &version, &mut *command.progress());
     let set = set.map_err(unavailable)?;
-    let images = if of_network.is_empty() { Vec::new() } else { network::compiled(command, &version)? };
+    let images = if has_flannel { additions::compile_flannel(command, &version)? } else { Vec::new() };
     Ok((version, of_components(&set).map(|contents| contents.into_iter().chain(images).collect()), None))
 }
 
@@ -376,7 +384,7 @@ mod tests {
     #[test]
     fn a_network_that_cannot_be_packed_is_refused_before_anything_is_fetched() {
         for (flags, expected) in [
-            ("--source=modules --network=calico", "a bundle can have flannel or flannel-host-gw"),
+            ("--source=modules --network=calico", "a compiled bundle can have flannel or flannel-host-gw"),
             ("--source=dir:/nowhere --network=flannel", "put the images into /nowhere/images/"),
         ] {
             let refused = refusal(flags);

@@ -226,10 +226,10 @@ impl All<'_> {
             others.push(fetched.map_err(failed)?);
         }
         let mut images = Vec::new();
+        let others_once = unsigned.iter().filter(|it| !references.iter().any(|own| own == *it));
+        let others_once: Vec<_> = others_once.map(|reference| ((*reference).to_owned(), None)).collect();
         let of_kubernetes = references.into_iter().map(|reference| (reference, trust));
-        for (reference, trust) in
-            of_kubernetes.chain(unsigned.iter().map(|reference| ((*reference).to_owned(), None)))
-        {
+        for (reference, trust) in of_kubernetes.chain(others_once) {
             let image = fetch_image(source, trust, pins, self.store, &reference, architecture)
                 .await
                 .map_err(failed)?;

@@ -18,7 +18,9 @@ const MODE: u32 = 0o755;
 
 pub(super) fn create(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
-    if let Some(name) = flags.typed().find(|name| [names::NETWORK.text(), names::WITH.text()].contains(name))
+    if let Some(name) = flags
+        .typed()
+        .find(|name| [names::NETWORK.text(), names::MANIFESTS_OF.text(), names::WITH.text()].contains(name))
     {
         return Err(usage(format!("--{name} cannot be used with --os windows: such a bundle has no images")));
     }

@@ -224,8 +224,8 @@ pub(super) fn identify(
 /// Fails if the plan would change or remove nodes outside the scope that the user agreed to.
 fn refuse_others(path: &Path, plan: &Plan, scope: &Scope) -> Result<(), Failure> {
     use Action::{
-        AddImages, Init, InstallPackages, InstallRuntime, Join, JoinControlPlane, Prepare, SizeAddons,
-        StartProxy, Uncordon,
+        AddImages, ApplyManifests, Init, InstallPackages, InstallRuntime, Join, JoinControlPlane, Prepare,
+        SizeAddons, StartProxy, Uncordon,
     };
     let is_agreed = |step: &&Step| match scope {
         Scope::File | Scope::TakeOver | Scope::Restore => true,
@@ -243,7 +243,8 @@ fn refuse_others(path: &Path, plan: &Plan, scope: &Scope) -> Result<(), Failure>
         {
             true
         }
-        _ if ([AddImages, SizeAddons].contains(&step.action) || step.action.is_of_feature())
+        _ if ([AddImages, ApplyManifests, SizeAddons].contains(&step.action)
+            || step.action.is_of_feature())
             && plan.creates_node(&step.host) =>
         {
             true

@@ -17,6 +17,11 @@ use crate::render::{self, table};
 /// The help on how to keep kubelet settings across an upgrade.
 pub(super) const HELP_TO_KEEP: &str =
     "  help: to keep settings of a kubelet, add them to the patches of its host ('patches' in the file)\n";
+const NFTABLES_DIFFERS: &str = "with nftables, NodePorts respond only at a node's primary address, not at 127.0.0.1, and kube-proxy does \
+                                not open the firewall for them";
+const IPVS_CONNECTIONS_END: &str = "open connections to Services end when a node leaves IPVS";
+const IPVS_STAYS: &str =
+    "the mode iptables does not remove the virtual servers of IPVS; reboot the nodes afterwards";
 /// The kind of the document that `cluster apply --plan` takes.
 pub(super) const KIND: &str = "ClusterPlan";
 
@@ -37,12 +42,14 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
 
 fn document(plan: &Plan) -> Document {
     let step = |step: &Step| {
-        Document::Object(vec![
+        let mut fields = vec![
             ("host", Document::text(&step.host)),
             ("action", Document::text(step.action.name())),
             ("description", Document::text(step.to_string())),
             ("changes", Document::List(step.changes.iter().map(change).collect())),
-        ])
+        ];
+        fields.extend(step.entry.iter().map(|entry| ("entry", Document::text(entry))));
+        Document::Object(fields)
     };
     let foreign = |foreign: &Foreign| {
         Document::Object(vec![
@@ -136,8 +143,12 @@ pub(super) fn all_is_well(plan: &Plan) -> &'static str {
 /// Formats the plan as text.
 pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
-    let mut text: String =
-        plan.steps.iter().map(|step| format!("{:width$}  {}\n", step.host, step)).collect();
+    let mut text = String::new();
+    for step in &plan.steps {
+        text.push_str(&format!("{:width$}  {step}\n", step.host));
+        let details = step.changes.iter().filter(|_| step.entry.is_some());
+        text.extend(details.map(|change| format!("{:width$}    {}\n", "", table::cell(&change.to_string()))));
+    }
     if plan.steps.is_empty() {
         text.push_str(&format!("{}.\n", all_is_well(plan)));
     }
@@ -168,6 +179,23 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
         .any(|(from, to)| leaves_containerd_1(from, to))
     {
         text.push_str(&format!("\nnote: {CHANGES_OF_CONTAINERD_2}\n"));
+    }
+    let modes = plan
+        .steps
+        .iter()
+        .flat_map(|step| &step.changes)
+        .filter(|change| change.name == "KubeProxyConfiguration.mode");
+    for Difference { from, to, .. } in modes {
+        let (leaves_ipvs, gets_nftables) =
+            (from.as_deref() == Some("ipvs"), to.as_deref() == Some("nftables"));
+        let notes = [
+            (gets_nftables, NFTABLES_DIFFERS),
+            (leaves_ipvs, IPVS_CONNECTIONS_END),
+            (leaves_ipvs && !gets_nftables, IPVS_STAYS),
+        ];
+        text.extend(
+            notes.iter().filter(|(applies, _)| *applies).map(|(_, note)| format!("\nnote: {note}\n")),
+        );
     }
     if !plan.forgotten.is_empty() {
         text.push_str(

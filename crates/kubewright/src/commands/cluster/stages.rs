@@ -37,7 +37,11 @@ pub(super) fn stages<'f>(command: &Command<'_>, file: &'f ClusterFile) -> Result
         }
         let offered = || arrival.newest_package(minor).map_err(|e| Failure::of(&e));
         let version = begun.map_or_else(offered, |begun| Ok(Some(begun)))?.unwrap_or_else(|| known.clone());
-        before.push(ClusterFile { kubernetes_version: format!("v{version}"), ..file.clone() });
+        before.push(ClusterFile {
+            kubernetes_version: format!("v{version}"),
+            manifests: None,
+            ..file.clone()
+        });
     }
     Ok(Stages { arrival: before.is_empty().then_some(arrival), before })
 }
@@ -71,6 +75,7 @@ fn of_bundles(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<ClusterFi
             None => stages.push(ClusterFile {
                 kubernetes_version: version,
                 bundle: Bundles(vec![bundle.clone()]),
+                manifests: None,
                 ..file.clone()
             }),
         }

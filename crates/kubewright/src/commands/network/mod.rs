@@ -50,6 +50,7 @@ fn run_apply(command: &Command<'_>) -> Result<(), Failure> {
         limit: flags.duration(names::TIMEOUT).or_zero(),
         dry_run: flags.bool(names::DRY_RUN),
         windows: windows_request(flags.bool(names::WINDOWS), flags.string(names::KUBE_PROXY_IMAGE))?,
+        keeps_version: false,
         is_agreed: flags.bool(names::YES),
     };
     let AppliedNetwork { text, json } = outcome(command, &request, &mut command.answers())?;
@@ -84,6 +85,7 @@ pub fn after_init(
         limit: NETWORK_READY_TIMEOUT,
         dry_run: false,
         windows: None,
+        keeps_version: true,
         is_agreed: false,
     };
     outcome(command, &request, &mut io::empty())

@@ -1,7 +1,7 @@
 //! `network status`: the network of a cluster, node by node.
 
 use host::Code;
-use kubeadm::network::{AgentPod, Kubelet, NetworkReport, NodeStatus, status};
+use kubeadm::network::{AgentPod, Kubelet, NetworkReport, NodeStatus, Traffic, status};
 
 use super::{Command, Failure, kubeconfig, left_out, wait};
 use crate::cli::names;
@@ -9,6 +9,9 @@ use crate::commands::format::format;
 use crate::render;
 use crate::render::document::Document;
 use crate::render::table;
+
+/// More nodes are only counted.
+const NODES_NAMED: usize = 6;
 
 /// Prints the network's status, and fails if the network does not work.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
@@ -18,9 +21,12 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let report = found.map_err(|e| Failure::of(&e))?;
     let rendered = format.render(&[document(&report)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&report)));
-    let Some(obstacle) = report.status.obstacle() else { return Ok(()) };
+    let Some(obstacle) = report.obstacle() else { return Ok(()) };
     let help = match report.status.plugin {
         None => "install one: kubewright network apply flannel",
+        Some(_) if report.status.obstacle().is_none() => {
+            "a firewall may block the tunnel; see: kubewright doctor"
+        }
         Some(_) => "wait until it works: kubewright network status --wait 5m",
     };
     let message = format!("Pods cannot reach each other yet: {obstacle}");
@@ -28,7 +34,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
 }
 
 fn text(report: &NetworkReport) -> String {
-    let NetworkReport { status: found, range, for_windows } = report;
+    let NetworkReport { status: found, range, for_windows, traffic } = report;
     let mut rows = match &found.plugin {
         None => "NETWORK\tnone\n".to_owned(),
         Some(plugin) => {
@@ -49,6 +55,7 @@ fn text(report: &NetworkReport) -> String {
     if let Some(dns) = &found.dns {
         rows.push_str(&format!("COREDNS\t{} of {} Pods ready\n", dns.ready, dns.wanted));
     }
+    rows.push_str(&format!("TRAFFIC\t{}\n", table::cell(&traffic_in_words(traffic))));
     let mut nodes = String::from("NODE\tARCHITECTURE\tREADY\tNETWORK\n");
     for node in &found.nodes {
         let NodeStatus { name, architecture, .. } = node;
@@ -56,6 +63,22 @@ fn text(report: &NetworkReport) -> String {
         nodes.push_str(&format!("{name}\t{architecture}\t{}\t{agent}\n", kubelet(node)));
     }
     format!("{}\n{}", table::align(&rows), table::align(&nodes))
+}
+
+fn traffic_in_words(Traffic { from, reached, blocked, untested }: &Traffic) -> String {
+    let Some(from) = from else { return "not tested, because this machine is not a ready node".into() };
+    let parts = [("reaches", reached), ("does not reach", blocked), ("has not tested", untested)];
+    let in_words = |(verb, nodes): &(&str, &Vec<String>)| match nodes.len() {
+        0 => None,
+        ..=NODES_NAMED => Some(format!("{verb} {}", nodes.join(", "))),
+        count => Some(format!("{verb} {count} nodes")),
+    };
+    let parts: Vec<String> = parts.iter().filter_map(in_words).collect();
+    if parts.is_empty() {
+        "not tested, because no other node is ready".into()
+    } else {
+        format!("{from} {}", parts.join("; "))
+    }
 }
 
 fn kubelet(node: &NodeStatus) -> &'static str {
@@ -77,7 +100,7 @@ fn agent(node: &NodeStatus) -> String {
 }
 
 fn document(report: &NetworkReport) -> Document {
-    let NetworkReport { status: found, range, for_windows } = report;
+    let NetworkReport { status: found, range, for_windows, traffic } = report;
     let number = |number: u64| Document::Number(i64::try_from(number).unwrap_or(i64::MAX));
     let plugin = found.plugin.as_ref().map_or(Document::Null, |plugin| {
         Document::Object(vec![
@@ -116,7 +139,16 @@ fn document(report: &NetworkReport) -> Document {
         ("nodes", Document::List(nodes.collect())),
         ("nodesWithout", Document::texts(left_out(found).map(|(node, _)| node))),
         ("coreDNS", dns),
-        ("works", Document::Bool(found.obstacle().is_none())),
+        (
+            "traffic",
+            Document::Object(vec![
+                ("from", traffic.from.as_ref().map_or(Document::Null, Document::text)),
+                ("reached", Document::texts(&traffic.reached)),
+                ("blocked", Document::texts(&traffic.blocked)),
+                ("untested", Document::texts(&traffic.untested)),
+            ]),
+        ),
+        ("works", Document::Bool(report.obstacle().is_none())),
     ];
     Document::own_kind("NetworkStatus", fields)
 }

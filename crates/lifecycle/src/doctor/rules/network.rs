@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
+use cluster::api::component::IPVS_ENDS;
 use host::{Code, ShellWord};
 
 use kubeadm::network::{self, AgentPod, Kubelet, NetworkStatus};
@@ -15,10 +16,16 @@ use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 use crate::doctor::system_pod::SystemPod;
 
-pub(super) const RULES: &[Rule] = &[configuration, plugin, proxy];
+pub(super) const RULES: &[Rule] = &[configuration, plugin, tunnel, proxy, proxy_mode];
 
 /// Where distributions and network plugins install CNI binaries.
 const PROGRAMS: [&str; 4] = ["/opt/cni/bin", "/usr/lib/cni", "/usr/libexec/cni", "/usr/local/lib/cni"];
+/// What each plugin sends between nodes, with its default settings.
+const TUNNELS: [(&str, &str); 3] = [
+    ("Flannel", "UDP port 8472, or 4789 with Windows nodes,"),
+    ("Cilium", "UDP port 8472"),
+    ("Calico", "IP protocol 4 and TCP port 179, or UDP port 4789 with VXLAN,"),
+];
 const NETWORK_READY: &str = "NetworkReady";
 
 /// Creates what an add-on lacks. The phase itself would also overwrite the objects that exist, and lose their edits.
@@ -145,6 +152,50 @@ fn plugin(look: &Look<'_>) -> Vec<Fault> {
             )
     };
     failing.map(fault).collect()
+}
+
+/// A node whose agent fails has its own fault.
+fn tunnel(look: &Look<'_>) -> Vec<Fault> {
+    let (Some(objects), Some(NetworkStatus { plugin, nodes, .. })) = (&look.objects, cluster_network(look))
+    else {
+        return Vec::new();
+    };
+    let is_failing = |name: &String| {
+        plugin.is_some() && nodes.iter().any(|node| node.name == *name && node.agent != AgentPod::Ready)
+    };
+    let mut traffic = objects.traffic.clone();
+    traffic.blocked.retain(|name| !is_failing(name));
+    let Some(message) = traffic.obstacle().filter(|_| !traffic.from.as_ref().is_some_and(is_failing)) else {
+        return Vec::new();
+    };
+    let title = plugin.as_ref().map_or("", |plugin| &plugin.title);
+    let ports = TUNNELS
+        .iter()
+        .find(|(plugin, _)| *plugin == title)
+        .map_or("the traffic of the Pod network", |(_, ports)| ports);
+    vec![
+        Fault::cause(Part::PodNetwork, Code("doctor.network-blocked"), message)
+            .seen("these nodes respond at their own addresses")
+            .decide(format!(
+                "let {ports} pass between all nodes, in the firewalls of the hosts and of the network"
+            ))
+            .inspect("then test it", "kubewright network status"),
+    ]
+}
+
+fn proxy_mode(look: &Look<'_>) -> Vec<Fault> {
+    let is_proxy = |object: &&Value| object["metadata"]["name"] == "kube-proxy";
+    let settings = look.objects.as_ref().and_then(|objects| {
+        objects.daemon_sets.as_ref()?.iter().find(is_proxy)?;
+        yaml::parse(objects.config_maps.as_ref()?.iter().find(is_proxy)?["data"]["config.conf"].as_str()?)
+            .ok()
+    });
+    let advice =
+        "change the mode to nftables: docs/guides/pod-networks.md, \"Change the mode of kube-proxy\"";
+    let uses_ipvs = settings.is_some_and(|settings| settings.root.to_json()["mode"] == "ipvs");
+    Vec::from_iter(
+        uses_ipvs.then(|| Fault::note(Part::Proxy, Code("doctor.proxy-mode"), IPVS_ENDS).decide(advice)),
+    )
 }
 
 /// How many Pods with this value of `k8s-app` are not ready only because their node is not.

@@ -25,6 +25,10 @@ pub struct ClusterFields {
     pub pod_range: Option<PodRange>,
     /// The title of the network plugin. It is looked up only if the file's network has changed since the last run.
     pub plugin: Option<String>,
+    /// The version of that plugin.
+    pub plugin_version: Option<String>,
+    /// The Helm release or the operator that manages that plugin.
+    pub plugin_manager: Option<String>,
     /// Whether Flannel is prepared for Windows nodes, and so uses their VXLAN port.
     pub serves_windows: bool,
     /// The values last applied from the file, by field. Empty for clusters created by earlier releases.
@@ -47,9 +51,19 @@ pub async fn cluster_fields(context: Context<'_>, network: &str) -> Result<Clust
     let serves_windows = network::serves_windows(&client).await.map_err(failed)?;
     let mut plugin = None;
     if remembered.get(NETWORK).map_or("", String::as_str) != network {
-        plugin = network::observe(&client).await.map_err(failed)?.plugin.map(|plugin| plugin.title);
+        plugin = network::observe(&client).await.map_err(failed)?.plugin;
     }
-    Ok(ClusterFields { endpoint, pod_range, plugin, serves_windows, remembered })
+    let (plugin, plugin_version, plugin_manager) =
+        plugin.map(|it| (Some(it.title), it.version, it.manager)).unwrap_or_default();
+    Ok(ClusterFields {
+        endpoint,
+        pod_range,
+        plugin,
+        plugin_version,
+        plugin_manager,
+        serves_windows,
+        remembered,
+    })
 }
 
 /// Records these values in the cluster, replacing the earlier ones.

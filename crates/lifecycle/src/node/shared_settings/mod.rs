@@ -4,6 +4,7 @@
 //! file. Nodes that still need a change are annotated, so that a later run can resume.
 
 mod cluster_fields;
+mod kube_proxy;
 mod merge;
 mod names;
 mod owned;
@@ -16,7 +17,6 @@ use cluster::api::internal::{InitConfiguration, Timeouts};
 use cluster::api::{
     StoredComponent, StoredConfiguration, Warning, WarningCode, render_cluster_configuration,
 };
-use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, ObjectPath};
 use kubeadm::Context;
 use kubeadm::config::load;
@@ -34,6 +34,7 @@ use super::drift::fields::{self, Fields};
 use super::error::NodeError;
 use super::remove::administrator;
 pub use cluster_fields::{ClusterFields, NETWORK, cluster_fields, remember_fields};
+pub use kube_proxy::{KubeProxyRequest, TRIAL_PORT, TrialState, kube_proxy};
 use merge::merge;
 pub use names::follow_names;
 pub use pod_range::PodRange;
@@ -97,7 +98,8 @@ pub async fn compare_settings(context: Context<'_>, wanted: &[Value]) -> Result<
     let pending: Vec<Edit> =
         pending.into_iter().filter_map(|edit| serde_json::from_value(edit).ok()).collect();
     let is_news = earlier != wanted;
-    if wanted.is_empty() && earlier.is_empty() {
+    let has_trial = kube_proxy::has_trial(&client).await.map_err(failed)?;
+    if wanted.is_empty() && earlier.is_empty() && !has_trial {
         return Ok(SettingChanges::default());
     }
     let limit = Timeouts::default().kubernetes_api_call;
@@ -141,6 +143,9 @@ pub async fn compare_settings(context: Context<'_>, wanted: &[Value]) -> Result<
     }
     if let Some(version) = stored.version().filter(|_| !edits.is_empty()) {
         newer_cluster::refuse(context, &version.to_string()).map_err(LoadError::from)?;
+    }
+    if has_trial && !edits.iter().any(|edit| edit.place == KUBE_PROXY) {
+        edits.push(edit(KUBE_PROXY, "trial".into(), Some("interrupted".into()), None));
     }
     let changes_kube_proxy = edits.iter().any(|edit: &Edit| edit.place == KUBE_PROXY);
     let kube_proxy = after.iter().find(|(kind, _)| *kind == KUBE_PROXY && changes_kube_proxy);
@@ -189,31 +194,6 @@ pub async fn announce_settings(
     for name in concerned {
         let mark = json!({ "metadata": { "annotations": { ANNOTATION: "old" } } });
         client.patch_strategic(&path.clone().named(&name), &mark).await.map_err(failed)?;
-    }
-    Ok(())
-}
-
-/// Updates kube-proxy's configuration and restarts its Pods. Other changes to its ConfigMap and DaemonSet are kept.
-pub async fn configure_kube_proxy(context: Context<'_>, settings: &str) -> Result<(), NodeError> {
-    let client = administrator(context, None).await?;
-    let now = context.clock.now().to_string();
-    let patches = [
-        ("v1", "ConfigMap", json!({ "data": { "config.conf": settings } })),
-        // kube-proxy reads its configuration only at startup.
-        (
-            "apps/v1",
-            "DaemonSet",
-            json!({ "spec": { "template": { "metadata": { "annotations": { ANNOTATION: now } } } } }),
-        ),
-    ];
-    for (version, kind, patch) in patches {
-        let path =
-            ObjectPath::collection(version, kind, KUBE_SYSTEM).map_err(ApiError::from).map_err(failed)?;
-        match client.patch_strategic(&path.named("kube-proxy"), &patch).await {
-            // The cluster uses a replacement for kube-proxy.
-            Err(e) if e.is_not_found() => {}
-            settled => drop(settled.map_err(failed)?),
-        }
     }
     Ok(())
 }

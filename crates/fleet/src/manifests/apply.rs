@@ -1,0 +1,139 @@
+//! The steps for the field `manifests`: applying one entry, and removing what it has dropped.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use lifecycle::node::manifests::{
+    ApplyProgress, Inventory, ManifestRequest, ObjectId, Objects, Obstacle, ReleaseRecord, RemovalOrder,
+};
+
+use super::dropped::{Dropped, ReleaseFate};
+use super::helm::{HelmError, Release};
+use crate::FleetError;
+use crate::apply::Site;
+use crate::file::{Chart, ManifestEntry, State};
+use crate::hosts::Fleet;
+
+/// The work on one entry, on a control-plane node.
+struct EntryRun<'a> {
+    site: Site<'a>,
+    name: &'a str,
+    timeout: Duration,
+    start: Instant,
+}
+
+impl Fleet<'_> {
+    /// Applies an entry, and waits until its objects are ready.
+    pub(crate) fn apply_manifests(&self, site: Site<'_>, name: &str) -> Result<(), FleetError> {
+        let Some(entry) = self.manifest_entry(name) else { return Ok(()) };
+        let run = EntryRun::start(site, name, Some(entry));
+        entry.chart.as_ref().map_or_else(|| run.apply_objects(entry), |chart| run.deploy(entry, chart))
+    }
+
+    /// Removes what the cluster got from an entry, and the file no longer has.
+    pub(crate) fn remove_manifests(&self, site: Site<'_>, name: &str) -> Result<(), FleetError> {
+        let (member, run) = (site.connection, EntryRun::start(site, name, self.manifest_entry(name)));
+        let inventory: Inventory = member.manifests(ManifestRequest::Inventory)?;
+        let Some((entries, record)) = self.file.manifest_entries().zip(inventory.find(name)) else {
+            return Ok(());
+        };
+        let mut wanted = BTreeSet::new();
+        for entry in entries.iter().filter(|entry| entry.state == State::Present) {
+            wanted.extend(member.identify(entry.objects(), entry.namespace())?);
+            wanted.extend(
+                inventory
+                    .find(&entry.name)
+                    .and_then(|record| record.release.clone()?.objects)
+                    .into_iter()
+                    .flatten(),
+            );
+        }
+        let Dropped { order, release, .. } =
+            Dropped::observe(member, entries, record, &wanted, &BTreeSet::new())?;
+        if let Some((release, fate @ (ReleaseFate::Forgotten | ReleaseFate::Uninstalled(_)))) = release {
+            if matches!(fate, ReleaseFate::Uninstalled(_)) {
+                release.uninstall(member, run.timeout).map_err(|error| run.failed(error))?;
+            }
+            run.record_release(None)?;
+        }
+        run.wait(|| member.manifests(ManifestRequest::Remove { entry: name.into(), order: order.clone() }))
+    }
+
+    fn manifest_entry(&self, name: &str) -> Option<&ManifestEntry> {
+        self.file.manifest_entries()?.iter().find(|entry| entry.name == name)
+    }
+}
+
+impl<'a> EntryRun<'a> {
+    fn start(site: Site<'a>, name: &'a str, entry: Option<&ManifestEntry>) -> Self {
+        site.begin(name);
+        Self { site, name, timeout: ManifestEntry::timeout_of(entry), start: Instant::now() }
+    }
+
+    fn apply_objects(&self, entry: &ManifestEntry) -> Result<(), FleetError> {
+        let (member, mut applied) = (self.site.connection, Vec::<ObjectId>::new());
+        self.wait(|| {
+            let objects = Objects {
+                all: entry.objects().get(applied.len()..).unwrap_or_default().to_vec(),
+                namespace: entry.namespace().into(),
+            };
+            let progress: ApplyProgress =
+                member.manifests(ManifestRequest::Apply { entry: self.name.into(), objects })?;
+            applied.extend(progress.applied);
+            Ok(progress.obstacle)
+        })?;
+        self.wait(|| {
+            member.manifests(ManifestRequest::Finish { entry: self.name.into(), objects: applied.clone() })
+        })
+    }
+
+    fn deploy(&self, entry: &ManifestEntry, chart: &Chart) -> Result<(), FleetError> {
+        let (member, release, failed) =
+            (self.site.connection, Release::of(entry), |error| self.failed(error));
+        let record = |objects| {
+            self.record_release(Some(ReleaseRecord { namespace: release.namespace.into(), objects }))
+        };
+        let ids_of = |revision| -> Result<BTreeSet<ObjectId>, FleetError> {
+            Ok(member
+                .identify(&release.objects(member, revision).map_err(failed)?, release.namespace)?
+                .into_iter()
+                .collect())
+        };
+        record(None)?;
+        member.manifests::<()>(ManifestRequest::ForgetInterrupted {
+            entry: self.name.into(),
+            namespace: release.namespace.into(),
+        })?;
+        let state = member.observe_release(release)?;
+        if let Some(state) = &state {
+            let next = member
+                .identify(&release.dry_run(member, chart).map_err(failed)?, release.namespace)?
+                .into_iter()
+                .collect();
+            let objects = ids_of(state.base)?.difference(&next).cloned().collect();
+            let order = RemovalOrder { objects, release: Some(self.name.into()), ..RemovalOrder::default() };
+            member.manifests::<()>(ManifestRequest::Protect { entry: self.name.into(), order })?;
+        }
+        release.deploy(member, chart, state.as_ref(), self.timeout).map_err(failed)?;
+        record(Some(ids_of(member.observe_release(release)?.map_or(0, |state| state.revision))?))
+    }
+
+    fn record_release(&self, release: Option<ReleaseRecord>) -> Result<(), FleetError> {
+        self.site.connection.manifests(ManifestRequest::RecordRelease { entry: self.name.into(), release })
+    }
+
+    /// Repeats `attempt` until it meets no obstacle.
+    fn wait(&self, attempt: impl FnMut() -> Result<Option<Obstacle>, FleetError>) -> Result<(), FleetError> {
+        let Some(Obstacle { object, reason, is_lasting }) =
+            self.site.wait(self.timeout.saturating_sub(self.start.elapsed()), attempt)?
+        else {
+            return Ok(());
+        };
+        let waited = if is_lasting { String::new() } else { format!(", after {} s", self.timeout.as_secs()) };
+        Err(FleetError::Entry { name: self.name.into(), reason: format!("{object}: {reason}{waited}") })
+    }
+
+    fn failed(&self, error: HelmError) -> FleetError {
+        FleetError::Entry { name: self.name.into(), reason: error.reason() }
+    }
+}

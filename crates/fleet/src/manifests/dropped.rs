@@ -1,0 +1,185 @@
+//! What the cluster got from an entry, and the file no longer has. The plan and the run both decide here.
+
+use std::collections::BTreeSet;
+
+use lifecycle::node::manifests::{
+    CREATED, InventoryEntry, ManifestRequest, ObjectFate, ObjectId, RemovalOrder,
+};
+
+use super::helm::Release;
+use crate::FleetError;
+use crate::connection::Connection;
+use crate::drift::Difference;
+use crate::file::{ManifestEntry, State};
+use crate::plan::Note;
+
+/// The objects and the release of one entry that the file has dropped, each with its fate.
+pub(super) struct Dropped<'a> {
+    name: &'a str,
+    /// Whether the entry is still in the file, and not absent.
+    is_present: bool,
+    /// The order that removes the objects.
+    pub order: RemovalOrder,
+    fates: Vec<ObjectFate>,
+    pub release: Option<(Release<'a>, ReleaseFate)>,
+}
+
+/// What becomes of a release whose entry the file has dropped.
+pub(super) enum ReleaseFate {
+    /// The release no longer exists, or somebody else has installed it.
+    Forgotten,
+    /// The whole release stays, because this object must.
+    Kept(ObjectId, ObjectFate),
+    /// The release is uninstalled, with these objects.
+    Uninstalled(Vec<ObjectId>),
+}
+
+impl<'a> Dropped<'a> {
+    /// `wanted` are the objects of all entries in the file, and `deleted` those that are removed before these.
+    pub fn observe(
+        member: &Connection,
+        entries: &[ManifestEntry],
+        record: &'a InventoryEntry,
+        wanted: &BTreeSet<ObjectId>,
+        deleted: &BTreeSet<ObjectId>,
+    ) -> Result<Self, FleetError> {
+        let state = entries.iter().find(|entry| entry.name == record.name).map(|entry| entry.state);
+        let (is_present, is_absent) = (state == Some(State::Present), state == Some(State::Absent));
+        let objects = record.objects.difference(wanted).cloned().collect();
+        let mut order = RemovalOrder { objects, release: None, is_absent, deleted_before: deleted.clone() };
+        let release = record
+            .release
+            .as_ref()
+            .filter(|_| !is_present)
+            .map(|it| Release { name: &record.name, namespace: &it.namespace });
+        let release = release
+            .map(|release| Ok::<_, FleetError>((release, ReleaseFate::observe(member, release, &order)?)))
+            .transpose()?;
+        if let Some((_, ReleaseFate::Uninstalled(objects))) = &release {
+            order.deleted_before.extend(objects.iter().cloned());
+        }
+        let fates = if order.objects.is_empty() {
+            Vec::new()
+        } else {
+            member.manifests(ManifestRequest::CheckRemoval(order.clone()))?
+        };
+        Ok(Self { name: &record.name, is_present, order, fates, release })
+    }
+
+    fn objects(&self) -> impl Iterator<Item = (&ObjectId, &ObjectFate)> {
+        self.order.objects.iter().zip(&self.fates)
+    }
+
+    /// The objects that are deleted.
+    pub fn deleted(&self) -> impl Iterator<Item = &ObjectId> {
+        let of_release = match &self.release {
+            Some((_, ReleaseFate::Uninstalled(objects))) => objects.as_slice(),
+            _ => &[],
+        };
+        of_release
+            .iter()
+            .chain(self.objects().filter(|(_, fate)| **fate == ObjectFate::Deleted).map(|(id, _)| id))
+    }
+
+    /// What the removal changes; `None` if there is nothing to do.
+    pub fn differences(&self) -> Option<Vec<Difference>> {
+        let of_release = self.release.iter().filter_map(|(release, fate)| {
+            let verb = match fate {
+                ReleaseFate::Forgotten => "stop managing",
+                ReleaseFate::Uninstalled(_) => "uninstall",
+                ReleaseFate::Kept(..) => return None,
+            };
+            Some(Difference::of_release(release.namespace, release.name, verb))
+        });
+        let deleted = self.deleted().map(|id| Difference::of_object(id, "delete"));
+        let foreign = self
+            .objects()
+            .filter(|(_, fate)| **fate == ObjectFate::Foreign)
+            .map(|(id, _)| Difference::of_object(id, "stop managing"));
+        Some(of_release.chain(deleted).chain(foreign).collect::<Vec<_>>()).filter(|all| !all.is_empty())
+    }
+
+    /// Says what stays, and how to remove it.
+    pub fn notes(&self) -> Vec<Note> {
+        let name = self.name;
+        let note = |message: String, help: String| Note {
+            host: None,
+            field: format!("manifests.{name}"),
+            message,
+            help,
+        };
+        let absent = if self.is_present {
+            "delete them with kubectl".into()
+        } else {
+            format!("add the entry {{name: {name}, state: absent}}")
+        };
+        let mut notes = Vec::new();
+        let mut protected = Vec::new();
+        for (id, fate) in self.objects() {
+            match fate {
+                ObjectFate::Protected(_) => protected.push(id.to_string()),
+                ObjectFate::Occupied(other) => notes.push(note(
+                    format!("keeps {id}, because {other} would be deleted with it"),
+                    format!("delete {other} first"),
+                )),
+                _ => {}
+            }
+        }
+        if !protected.is_empty() {
+            let help = format!(
+                "to remove them, {absent}; to keep them without this note: kubectl annotate KIND NAME {}-",
+                CREATED.0
+            );
+            notes.push(note(
+                format!("keeps what may hold data or belongs to the Pod network: {}", protected.join(", ")),
+                help,
+            ));
+        }
+        if let Some((_, ReleaseFate::Kept(id, fate))) = &self.release {
+            let (reason, help) = match fate {
+                ObjectFate::Protected(what) => {
+                    (format!("{id} is {what}"), format!("to remove the release, {absent}"))
+                }
+                ObjectFate::Occupied(other) => {
+                    (format!("{other} would be deleted with {id}"), format!("delete {other} first"))
+                }
+                _ => (format!("somebody else has replaced {id}"), "uninstall the release with helm".into()),
+            };
+            notes.push(note(format!("keeps its release, because {reason}"), help));
+        }
+        notes
+    }
+}
+
+impl ReleaseFate {
+    fn observe(
+        member: &Connection,
+        release: Release<'_>,
+        of_objects: &RemovalOrder,
+    ) -> Result<Self, FleetError> {
+        let Some(state) = member.observe_release(release)?.filter(|state| state.is_own) else {
+            return Ok(Self::Forgotten);
+        };
+        let mut objects = release
+            .objects(member, state.revision)
+            .map_err(|error| FleetError::helm(release.name, error.reason()))?;
+        objects.retain(|object| object["metadata"]["annotations"]["helm.sh/resource-policy"] != "keep");
+        let mut order = RemovalOrder {
+            objects: member.identify(&objects, release.namespace)?,
+            release: Some(release.name.into()),
+            ..of_objects.clone()
+        };
+        order.deleted_before.extend(of_objects.objects.iter().filter(|_| order.is_absent).cloned());
+        let fates: Vec<ObjectFate> = member.manifests(ManifestRequest::CheckRemoval(order.clone()))?;
+        let (deleted, kept): (Vec<_>, Vec<_>) = order
+            .objects
+            .into_iter()
+            .zip(fates)
+            .filter(|(_, fate)| *fate != ObjectFate::Gone)
+            .partition(|(_, fate)| *fate == ObjectFate::Deleted);
+        Ok(kept.into_iter().next().map_or_else(
+            || Self::Uninstalled(deleted.into_iter().map(|(id, _)| id).collect()),
+            |(id, fate)| Self::Kept(id, fate),
+        ))
+    }
+}

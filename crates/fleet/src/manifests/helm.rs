@@ -1,0 +1,212 @@
+//! Runs the `helm` of this machine. It reaches the cluster through a host, with credentials that never touch this machine's disk.
+
+use std::io::{self, Write};
+use std::process::{Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+use cluster::artifacts::kubeconfig::Kubeconfig;
+use host::Secret;
+use kubeadm::config::object_file;
+use kubeadm::secrets;
+use lifecycle::node::manifests::{ManifestRequest, ReleaseState, release_labels};
+use serde_json::{Value, json};
+
+use crate::connection::Connection;
+use crate::file::{Chart, ManifestEntry};
+
+/// The variable from which the kubeconfig's credential plugin takes the administrator's certificate.
+const CREDENTIAL: &str = "KUBEWRIGHT_CREDENTIAL";
+/// Variables with which Helm would reach another cluster, or store releases elsewhere.
+const OVERRIDES: [&str; 10] = [
+    "HELM_DRIVER",
+    "HELM_KUBEAPISERVER",
+    "HELM_KUBEASGROUPS",
+    "HELM_KUBEASUSER",
+    "HELM_KUBECAFILE",
+    "HELM_KUBECONTEXT",
+    "HELM_KUBEINSECURE_SKIP_TLS_VERIFY",
+    "HELM_KUBETLS_SERVER_NAME",
+    "HELM_KUBETOKEN",
+    "HELM_DEBUG",
+];
+const HELM_MISSING: &str =
+    "a chart needs helm 3.13 or later on this machine; see https://helm.sh/docs/intro/install";
+
+/// Why Helm has failed.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum HelmError {
+    /// Helm did not start.
+    NotRun(String),
+    /// What Helm has printed, without secrets.
+    Failed(String),
+}
+
+impl HelmError {
+    pub fn reason(self) -> String {
+        let (Self::NotRun(reason) | Self::Failed(reason)) = self;
+        reason
+    }
+}
+
+/// A Helm release.
+#[derive(Clone, Copy)]
+pub(super) struct Release<'a> {
+    pub name: &'a str,
+    pub namespace: &'a str,
+}
+
+impl<'a> Release<'a> {
+    pub fn of(entry: &'a ManifestEntry) -> Self {
+        Self { name: &entry.name, namespace: entry.namespace() }
+    }
+
+    /// Renders a chart without a cluster, with the definitions that it installs first.
+    pub fn template(self, chart: &Chart, kubernetes_version: &str) -> Result<Vec<Value>, HelmError> {
+        let version = format!("--kube-version={kubernetes_version}");
+        objects(&run(self.command(&["template", "--include-crds", &version], Some(chart)), Some(chart))?)
+    }
+
+    /// Renders a chart as an upgrade or installation in this cluster would.
+    pub fn dry_run(self, member: &Connection, chart: &Chart) -> Result<Vec<Value>, HelmError> {
+        let printed = self.run_in(
+            member,
+            &["upgrade", "--install", "--reset-values", "--dry-run=server", "--output=json"],
+            Some(chart),
+        )?;
+        // Helm may print something about the download first.
+        let release = printed
+            .lines()
+            .rev()
+            .find_map(|line| serde_json::from_str::<Value>(line).ok().filter(Value::is_object));
+        objects(
+            release.ok_or_else(|| HelmError::Failed("helm has printed no release".into()))?["manifest"]
+                .as_str()
+                .unwrap_or_default(),
+        )
+    }
+
+    /// The objects of a revision.
+    pub fn objects(self, member: &Connection, revision: u64) -> Result<Vec<Value>, HelmError> {
+        objects(&self.run_in(member, &["get", "manifest", &format!("--revision={revision}")], None)?)
+    }
+
+    /// Installs or upgrades the release, and waits until it is ready.
+    pub fn deploy(
+        self,
+        member: &Connection,
+        chart: &Chart,
+        present: Option<&ReleaseState>,
+        timeout: Duration,
+    ) -> Result<(), HelmError> {
+        let (labels, timeout) = (
+            format!("--labels={}", release_labels(present, chart.inputs.expose())),
+            format!("--timeout={}ms", timeout.as_millis()),
+        );
+        let words = [
+            "upgrade",
+            "--install",
+            "--reset-values",
+            "--create-namespace",
+            "--wait",
+            "--wait-for-jobs",
+            &labels,
+            &timeout,
+        ];
+        self.run_in(member, &words, Some(chart)).map(drop)
+    }
+
+    /// Uninstalls the release, and waits until its objects are gone.
+    pub fn uninstall(self, member: &Connection, timeout: Duration) -> Result<(), HelmError> {
+        self.run_in(member, &["uninstall", "--wait", &format!("--timeout={}ms", timeout.as_millis())], None)
+            .map(drop)
+    }
+
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "Helm needs the user's environment for repositories and registries"
+    )]
+    fn command(self, words: &[&str], chart: Option<&Chart>) -> Command {
+        let mut helm = Command::new("helm");
+        helm.args(words)
+            .arg(self.name)
+            .arg(format!("--namespace={}", self.namespace))
+            .env("KUBECONFIG", "/dev/null");
+        helm.args(chart.map(|_| "--values=-")).args(chart.iter().flat_map(|chart| &chart.arguments));
+        OVERRIDES.iter().for_each(|name| _ = helm.env_remove(name));
+        helm
+    }
+
+    fn run_in(self, member: &Connection, words: &[&str], chart: Option<&Chart>) -> Result<String, HelmError> {
+        let (address, text): (String, String) = member.manifests(ManifestRequest::Access).map_err(not_run)?;
+        let administrator = Kubeconfig::parse(Secret::new(text).expose()).map_err(not_run)?;
+        let found = administrator
+            .current_cluster()
+            .zip(administrator.current_user())
+            .filter(|(_, user)| !user.certificate_data().is_empty());
+        let ((_, cluster), user) =
+            found.ok_or_else(|| not_run(format!("admin.conf on {} contains no certificate", member.name)))?;
+        let (text, version) =
+            (|bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned(), "client.authentication.k8s.io/v1");
+        let status = json!({ "clientCertificateData": text(&user.certificate_data()), "clientKeyData": text(user.key_data().expose()) });
+        let credential = Secret::new(
+            json!({ "apiVersion": version, "kind": "ExecCredential", "status": status }).to_string(),
+        );
+        let through_relay = |local| {
+            let mut cluster = cluster.clone();
+            cluster.set_server(&format!("https://{local}"));
+            cluster.expect_name("kubernetes");
+            let plugin = json!({ "apiVersion": version, "command": "printenv", "args": [CREDENTIAL], "interactiveMode": "Never" });
+            let mut kubeconfig = tempfile::NamedTempFile::new().map_err(not_run)?;
+            kubeconfig
+                .write_all(Kubeconfig::with_plugin(cluster, plugin).render().as_bytes())
+                .map_err(not_run)?;
+            let mut helm = self.command(words, chart);
+            helm.env("KUBECONFIG", kubeconfig.path()).env(CREDENTIAL, credential.expose());
+            run(helm, chart)
+        };
+        member.with_relay(&address, through_relay).map_err(not_run)?
+    }
+}
+
+fn not_run(error: impl ToString) -> HelmError {
+    HelmError::NotRun(error.to_string())
+}
+
+/// Runs Helm with a chart's values as its input, and returns what it prints.
+fn run(mut helm: Command, chart: Option<&Chart>) -> Result<String, HelmError> {
+    let not_started = |e: io::Error| {
+        not_run(if e.kind() == io::ErrorKind::NotFound {
+            HELM_MISSING.into()
+        } else {
+            format!("cannot run helm: {e}")
+        })
+    };
+    let mut child = helm
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .map_err(not_started)?;
+    let (input, values) = (child.stdin.take(), chart.map_or("", |chart| chart.values.expose()));
+    let output = thread::scope(|scope| {
+        scope.spawn(move || input.map(|mut pipe| pipe.write_all(values.as_bytes())));
+        child.wait_with_output()
+    });
+    let output = output.map_err(not_started)?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    let printed = secrets::text(&String::from_utf8_lossy(&output.stderr));
+    let lines: Vec<&str> = printed.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let last = lines.get(lines.len().saturating_sub(ERROR_LINES)..).unwrap_or_default();
+    Err(HelmError::Failed(format!("helm has failed: {}", last.join(" "))))
+}
+
+/// How many lines at the end of Helm's errors are shown.
+const ERROR_LINES: usize = 8;
+
+fn objects(manifest: &str) -> Result<Vec<Value>, HelmError> {
+    object_file::parse(manifest)
+        .map_err(|e| HelmError::Failed(format!("the chart's manifest cannot be read: {e}")))
+}

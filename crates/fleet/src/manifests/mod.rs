@@ -1,0 +1,85 @@
+//! The field `manifests`: compares its entries with the cluster, applies them, and removes what the file has dropped.
+//!
+//! A control-plane node works on the objects (`lifecycle::node::manifests`), and the `helm` of this machine on releases.
+
+mod apply;
+mod compare;
+mod dropped;
+mod helm;
+
+use std::collections::BTreeSet;
+
+use host::diagnostic::Fault;
+use lifecycle::node::manifests::{ManifestRequest, ObjectId, Objects, ReleaseState};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::FleetError;
+use crate::agent::Question;
+use crate::connection::Connection;
+use crate::drift::Difference;
+use crate::file::{ClusterFile, State};
+use crate::plan::{Action, Note};
+use helm::Release;
+
+/// How the cluster differs from the field `manifests`.
+#[derive(Clone, Debug, Default)]
+pub struct ManifestChanges {
+    /// What to do, in order: the action, the name of its entry, and what it changes.
+    pub steps: Vec<(Action, String, Vec<Difference>)>,
+    /// What the file has dropped, but stays.
+    pub notes: Vec<Note>,
+    /// Entries that cannot be applied.
+    pub faults: Vec<Fault>,
+    /// Entries that the cluster refuses as it is now. An upgrade or other settings may change that.
+    pub refusals: Vec<Fault>,
+    /// Failed dry runs that earlier entries may cure.
+    pub warnings: Vec<String>,
+}
+
+impl Connection {
+    fn manifests<T: DeserializeOwned>(&self, request: ManifestRequest) -> Result<T, FleetError> {
+        self.query(&Question::Manifests(request))
+    }
+
+    fn identify(&self, objects: &[Value], namespace: &str) -> Result<Vec<ObjectId>, FleetError> {
+        let all = objects.iter().map(|object| ObjectId::of(object).stub()).collect();
+        self.manifests(ManifestRequest::Identify(Objects { all, namespace: namespace.into() }))
+    }
+
+    fn observe_release(&self, release: Release<'_>) -> Result<Option<ReleaseState>, FleetError> {
+        self.manifests(ManifestRequest::ObserveRelease {
+            entry: release.name.into(),
+            namespace: release.namespace.into(),
+        })
+    }
+}
+
+impl ClusterFile {
+    /// The images that the Pods of all entries name. Charts are rendered on this machine.
+    pub fn images_of_manifests(&self) -> Result<BTreeSet<String>, FleetError> {
+        let mut images = BTreeSet::new();
+        for entry in
+            self.manifest_entries().unwrap_or_default().iter().filter(|entry| entry.state == State::Present)
+        {
+            let rendered = entry
+                .chart
+                .as_ref()
+                .map(|chart| Release::of(entry).template(chart, &self.kubernetes_version))
+                .transpose();
+            let rendered = rendered.map_err(|error| FleetError::Manifests {
+                faults: vec![fault(&entry.name, error.reason())],
+            })?;
+            entry
+                .objects()
+                .iter()
+                .chain(rendered.iter().flatten())
+                .for_each(|object| kubeadm::config::object_file::add_images(object, &mut images));
+        }
+        Ok(images)
+    }
+}
+
+fn fault(entry: &str, message: String) -> Fault {
+    Fault { place: Some(entry.into()), message, suggestion: None }
+}

@@ -1,0 +1,164 @@
+//! Decides whether applied objects are ready.
+
+use cluster::kube::{ApiError, ObjectPath};
+use kubeadm::config::object_file::kind;
+use kubeadm::network::{Kubelet, trouble};
+use kubeadm::observed::node_object::{condition, is_ready};
+use kubeadm::secrets;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{Cluster, DEFINITION, Inventory, NodeError, ObjectId};
+
+/// What keeps an entry from being finished.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Obstacle {
+    /// The object that is not applied, ready or deleted.
+    pub object: ObjectId,
+    /// Why, without secrets.
+    pub reason: String,
+    /// Whether waiting is pointless.
+    pub is_lasting: bool,
+}
+
+impl Cluster {
+    pub(super) async fn finish(
+        &mut self,
+        entry: &str,
+        objects: &[ObjectId],
+    ) -> Result<Option<Obstacle>, NodeError> {
+        let obstacle = self.first_obstacle(objects).await;
+        if obstacle.is_none() {
+            Inventory::change(&self.client, |inventory| inventory.entry(entry).is_finished = true).await?;
+        }
+        Ok(obstacle)
+    }
+
+    pub(super) async fn first_obstacle(&mut self, objects: &[ObjectId]) -> Option<Obstacle> {
+        for id in objects {
+            let found = self.unreadiness(id).await.unwrap_or_else(|error| Some((error.cause(), false)));
+            if let Some((reason, is_lasting)) = found {
+                return Some(Obstacle {
+                    object: id.clone(),
+                    reason: secrets::text(&reason).trim_end().into(),
+                    is_lasting,
+                });
+            }
+        }
+        None
+    }
+
+    /// Why an object is not ready, and whether it never will be.
+    async fn unreadiness(&mut self, id: &ObjectId) -> Result<Option<(String, bool)>, ApiError> {
+        // A Job may have been deleted because it has finished.
+        let Some((_, object)) = self.find(id).await? else {
+            return Ok((id.kind != "Job").then(|| ("it has been deleted".into(), true)));
+        };
+        if let Some(failure) =
+            condition(&object, "Failed").filter(|it| id.kind == "Job" && it["status"] == "True")
+        {
+            return Ok(Some((
+                format!("it has failed: {}", failure["message"].as_str().unwrap_or_default()),
+                true,
+            )));
+        }
+        let lost_nodes = if id.kind == "DaemonSet" { self.lost_nodes().await? } else { 0 };
+        let Some(reason) = shortfall(&object, lost_nodes) else { return Ok(None) };
+        let cause =
+            self.trouble_of_pods(id, &object).await?.map(|cause| format!("; {cause}")).unwrap_or_default();
+        Ok(Some((reason + &cause, false)))
+    }
+
+    async fn lost_nodes(&self) -> Result<u64, ApiError> {
+        let is_lost = |node: Value| (Kubelet::of(&node) == Kubelet::Lost).then_some(());
+        Ok(self.client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, is_lost).await?.len()
+            as u64)
+    }
+
+    async fn trouble_of_pods(&self, id: &ObjectId, workload: &Value) -> Result<Option<String>, ApiError> {
+        let Some(labels) = workload["spec"]["selector"]["matchLabels"].as_object() else { return Ok(None) };
+        let terms: Vec<String> =
+            labels.iter().filter_map(|(name, value)| Some(format!("{name}={}", value.as_str()?))).collect();
+        let selector = format!("labelSelector={}", terms.join(","));
+        let pods =
+            self.client.sample(&ObjectPath::collection("v1", "Pod", &id.namespace)?, Some(&selector)).await?;
+        Ok(pods
+            .iter()
+            .find(|pod| !is_ready(pod) && pod["metadata"]["deletionTimestamp"].is_null())
+            .map(trouble))
+    }
+}
+
+/// What an object lacks to be ready. A DaemonSet cannot have Pods on lost nodes.
+fn shortfall(object: &Value, lost_nodes: u64) -> Option<String> {
+    let status = |field: &str| object["status"][field].as_u64().unwrap_or_default();
+    let lacks = |name: &str| {
+        let found = condition(object, name);
+        let message = found
+            .and_then(|it| it["message"].as_str())
+            .map(|message| format!(": {message}"))
+            .unwrap_or_default();
+        found.is_none_or(|it| it["status"] != "True").then(|| format!("it is not {name}{message}"))
+    };
+    let (spec, replicas) = (&object["spec"], object["spec"]["replicas"].as_u64().unwrap_or(1));
+    let strategy = &spec["updateStrategy"];
+    let is_rolled = strategy["type"] != "OnDelete"
+        && strategy["rollingUpdate"]["partition"].as_u64().unwrap_or_default() == 0
+        && spec["paused"] != true;
+    let (wanted, updated, available) = match kind(object) {
+        DEFINITION => return lacks("Established"),
+        "APIService" => return lacks("Available"),
+        "Job" => return lacks("Complete").filter(|_| spec["suspend"] != true),
+        "Pod" => return lacks("Ready").filter(|_| object["status"]["phase"] != "Succeeded"),
+        "DaemonSet" => (
+            status("desiredNumberScheduled").saturating_sub(lost_nodes),
+            status("updatedNumberScheduled"),
+            status("numberAvailable"),
+        ),
+        "Deployment" | "StatefulSet" if object["apiVersion"] == "apps/v1" => {
+            // Pods of the former template count as available too.
+            let former =
+                if is_rolled { status("replicas").saturating_sub(status("updatedReplicas")) } else { 0 };
+            (replicas, status("updatedReplicas"), status("availableReplicas").saturating_sub(former))
+        }
+        _ => return condition(object, "Ready").and_then(|_| lacks("Ready")),
+    };
+    if object["metadata"]["generation"].as_u64() > Some(status("observedGeneration")) {
+        return Some("its controller has not seen the change yet".into());
+    }
+    let ready = if is_rolled { updated.min(available) } else { available };
+    (ready < wanted).then(|| format!("{ready} of {wanted} Pods are ready"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn workload(kind: &str, mut status: Value) -> Value {
+        status["observedGeneration"] = 2.into();
+        json!({ "apiVersion": "apps/v1", "kind": kind, "metadata": { "generation": 2 }, "spec": { "replicas": 1 }, "status": status })
+    }
+
+    #[test]
+    fn a_former_pod_does_not_make_a_rollout_ready() {
+        let stuck =
+            workload("Deployment", json!({ "replicas": 2, "updatedReplicas": 1, "availableReplicas": 1 }));
+        assert_eq!(shortfall(&stuck, 0).as_deref(), Some("0 of 1 Pods are ready"));
+        let mut done =
+            workload("Deployment", json!({ "replicas": 1, "updatedReplicas": 1, "availableReplicas": 1 }));
+        assert_eq!(shortfall(&done, 0), None);
+        done["metadata"]["generation"] = 3.into();
+        assert!(shortfall(&done, 0).is_some());
+    }
+
+    #[test]
+    fn a_daemon_set_does_not_wait_for_a_lost_node() {
+        let object = workload(
+            "DaemonSet",
+            json!({ "desiredNumberScheduled": 3, "updatedNumberScheduled": 3, "numberAvailable": 2 }),
+        );
+        assert_eq!([0, 1].map(|lost_nodes| shortfall(&object, lost_nodes).is_none()), [false, true]);
+    }
+}

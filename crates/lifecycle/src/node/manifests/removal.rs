@@ -1,0 +1,304 @@
+//! Decides which objects may be deleted, and deletes them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster::kube::{ApiError, ObjectPath};
+use kubeadm::network;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Cluster, DEFINITION, Inventory, NodeError, ObjectId, Obstacle, failed};
+
+/// The annotation of objects, and the label of releases, that a cluster file has created. Nothing else is ever deleted.
+pub const CREATED: (&str, &str) = ("kubewright.dev/created-by", "cluster-file");
+/// The annotation that keeps Helm from deleting an object.
+const KEEP: (&str, &str) = ("helm.sh/resource-policy", "keep");
+/// Kinds whose deletion destroys data.
+const HOLDING_DATA: [&str; 4] = ["Namespace", DEFINITION, "PersistentVolume", "PersistentVolumeClaim"];
+/// What Kubernetes and controllers leave in a namespace without naming an owner, by kind and, where it matters, name.
+const TRACES: [(&str, Option<&str>); 6] = [
+    ("ConfigMap", Some("kube-root-ca.crt")),
+    ("ServiceAccount", Some("default")),
+    ("Endpoints", None),
+    ("EndpointSlice", None),
+    ("Event", None),
+    ("Lease", None),
+];
+
+/// Objects that the cluster file no longer has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemovalOrder {
+    /// The objects to decide about.
+    pub objects: Vec<ObjectId>,
+    /// The Helm release that has these objects, if they are not the file's own.
+    pub release: Option<String>,
+    /// Whether their entry says `state: absent`.
+    pub is_absent: bool,
+    /// Objects of other entries that are deleted before these.
+    pub deleted_before: BTreeSet<ObjectId>,
+}
+
+/// What becomes of an object that the cluster file no longer has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ObjectFate {
+    /// The object does not exist.
+    Gone,
+    /// Somebody else has created the object, so it stays.
+    Foreign,
+    /// The object stays unless its entry says `state: absent`. The text says what it is.
+    Protected(String),
+    /// The object stays, because deleting it would delete this object of somebody else.
+    Occupied(ObjectId),
+    /// The object is deleted.
+    Deleted,
+}
+
+/// An object with its fate.
+pub(super) struct Decision {
+    id: ObjectId,
+    found: Option<(ObjectPath, Value)>,
+    pub fate: ObjectFate,
+}
+
+pub(super) fn is_created_by_file(object: &Value) -> bool {
+    object["metadata"]["annotations"][CREATED.0] == CREATED.1
+}
+
+impl RemovalOrder {
+    fn owns(&self, object: &Value) -> bool {
+        self.release.as_ref().map_or_else(
+            || is_created_by_file(object),
+            |name| object["metadata"]["annotations"][network::HELM_RELEASE] == **name,
+        )
+    }
+}
+
+impl Cluster {
+    /// Decides about each object of the order, in its order.
+    pub(super) async fn check_removal(&mut self, order: &RemovalOrder) -> Result<Vec<Decision>, ApiError> {
+        let mut decisions = Vec::new();
+        for id in &order.objects {
+            let found = self.find(id).await?;
+            let owned = |(_, object): &(_, Value)| {
+                if order.owns(object) { ObjectFate::Deleted } else { ObjectFate::Foreign }
+            };
+            decisions.push(Decision {
+                id: id.clone(),
+                fate: found.as_ref().map_or(ObjectFate::Gone, owned),
+                found,
+            });
+        }
+        let is_doomed = |decision: &&Decision| decision.fate == ObjectFate::Deleted;
+        let doomed: Vec<&Value> =
+            decisions.iter().filter(is_doomed).filter_map(|it| Some(&it.found.as_ref()?.1)).collect();
+        let is_network = !order.is_absent
+            && !doomed.is_empty()
+            && runs_network(&doomed, &network::agents(&self.client).await?);
+        let leaving: BTreeSet<ObjectId> = decisions
+            .iter()
+            .filter(is_doomed)
+            .map(|it| &it.id)
+            .chain(&order.deleted_before)
+            .cloned()
+            .collect();
+        let mut built_in = BTreeMap::new();
+        for decision in decisions.iter_mut().filter(|decision| decision.fate == ObjectFate::Deleted) {
+            let Some((_, object)) = &decision.found else { continue };
+            let protected = |what: &str| ObjectFate::Protected(what.into());
+            decision.fate = if order.is_absent {
+                self.occupant(object, &leaving, order)
+                    .await?
+                    .map_or(ObjectFate::Deleted, ObjectFate::Occupied)
+            } else if is_network {
+                protected("a part of the Pod network")
+            } else if holds_data(object) || !self.is_built_in(object, &mut built_in).await? {
+                protected("an object that may hold data")
+            } else {
+                ObjectFate::Deleted
+            };
+        }
+        Ok(decisions)
+    }
+
+    /// Whether the API server itself defines the kind of an object. `known` caches the answers.
+    async fn is_built_in(
+        &self,
+        object: &Value,
+        known: &mut BTreeMap<String, bool>,
+    ) -> Result<bool, ApiError> {
+        let api_version = object["apiVersion"].as_str().unwrap_or_default();
+        let Some((group, version)) = api_version.split_once('/') else { return Ok(true) };
+        if let Some(answer) = known.get(api_version) {
+            return Ok(*answer);
+        }
+        let path = ObjectPath::collection("apiregistration.k8s.io/v1", "APIService", "")?
+            .named(&format!("{version}.{group}"));
+        let service = self.client.find(&path).await?.unwrap_or_default();
+        let answer = service["metadata"]["labels"]["kube-aggregator.kubernetes.io/automanaged"] == "onstart";
+        known.insert(api_version.into(), answer);
+        Ok(answer)
+    }
+
+    /// An object that would be deleted together with a namespace or a definition, and is not `leaving` anyway.
+    async fn occupant(
+        &self,
+        container: &Value,
+        leaving: &BTreeSet<ObjectId>,
+        order: &RemovalOrder,
+    ) -> Result<Option<ObjectId>, ApiError> {
+        let (id, spec) = (ObjectId::of(container), &container["spec"]);
+        let (versions, namespace, only_kind) = match id.kind.as_str() {
+            "Namespace" => (self.client.served_versions().await?, id.name.as_str(), None),
+            DEFINITION => {
+                let served = spec["versions"]
+                    .as_array()
+                    .into_iter()
+                    .flatten()
+                    .filter(|version| version["served"] == true);
+                let version = served.filter_map(|version| {
+                    Some(format!("{}/{}", spec["group"].as_str()?, version["name"].as_str()?))
+                });
+                (version.take(1).collect(), "", spec["names"]["kind"].as_str())
+            }
+            _ => return Ok(None),
+        };
+        for version in versions {
+            let kinds = self.client.served_kinds(&version).await?;
+            for kind in kinds
+                .iter()
+                .filter(|it| it.is_stored && only_kind.map_or(it.namespaced, |only| it.kind == only))
+            {
+                let stranger = |object: Value| {
+                    let id = ObjectId {
+                        api_version: version.clone(),
+                        kind: kind.kind.clone(),
+                        ..ObjectId::of(&object)
+                    };
+                    (!leaving.contains(&id) && !is_trace(&id, &object["metadata"], order)).then_some(id)
+                };
+                let path = ObjectPath::served_collection(&version, kind, namespace);
+                if let Some(first) = self.client.summarize(&path, None, stranger).await?.into_iter().next() {
+                    return Ok(Some(first));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Deletes one stage of objects after the other, and stops at a stage that is not gone at once.
+    pub(super) async fn remove(
+        &mut self,
+        entry: &str,
+        order: &RemovalOrder,
+    ) -> Result<Option<Obstacle>, NodeError> {
+        let decisions = self.check_removal(order).await.map_err(failed)?;
+        let mut doomed: Vec<&Decision> =
+            decisions.iter().filter(|decision| decision.fate == ObjectFate::Deleted).collect();
+        doomed.sort_by_key(|decision| decision.id.stage());
+        for stage in doomed.chunk_by(|one, next| one.id.stage() == next.id.stage()).rev() {
+            let mut obstacle = None;
+            for Decision { id, found, .. } in stage {
+                let Some((path, object)) = found else { continue };
+                self.client.delete_with_dependents(path, &object["metadata"]["uid"]).await.map_err(failed)?;
+                if let Some(left) = self.client.find(path).await.map_err(failed)? {
+                    let finalizers = left["metadata"]["finalizers"]
+                        .as_array()
+                        .map(|all| format!("; its finalizers are {}", json!(all)));
+                    let reason = format!("it is being deleted{}", finalizers.unwrap_or_default());
+                    obstacle = Some(Obstacle { object: id.clone(), reason, is_lasting: false });
+                }
+            }
+            if obstacle.is_some() {
+                return Ok(obstacle);
+            }
+        }
+        let settled = decisions
+            .iter()
+            .filter(|it| !matches!(it.fate, ObjectFate::Protected(_) | ObjectFate::Occupied(_)));
+        let settled: BTreeSet<&ObjectId> = settled.map(|decision| &decision.id).collect();
+        Inventory::change(&self.client, |inventory| {
+            inventory.entry(entry).objects.retain(|id| !settled.contains(id))
+        })
+        .await?;
+        Ok(None)
+    }
+
+    /// Marks the objects that Helm must not delete when a chart drops them. Those of the file's own releases become the file's.
+    pub(super) async fn protect(&mut self, entry: &str, order: &RemovalOrder) -> Result<(), NodeError> {
+        let release = Inventory::load(&self.client)
+            .await?
+            .find(entry)
+            .and_then(|it| it.release.clone())
+            .unwrap_or_default();
+        let state =
+            super::ReleaseState::observe(&self.client, entry, &release.namespace).await.map_err(failed)?;
+        for Decision { id, found, fate } in self.check_removal(order).await.map_err(failed)? {
+            let Some((path, _)) = found.filter(|_| fate != ObjectFate::Deleted) else { continue };
+            let mut annotations = json!({ KEEP.0: KEEP.1 });
+            if fate != ObjectFate::Foreign && state.as_ref().is_some_and(|state| state.is_own) {
+                Inventory::change(&self.client, |inventory| inventory.assign(entry, &[id])).await?;
+                annotations[CREATED.0] = CREATED.1.into();
+            }
+            self.client
+                .patch_merge(&path, &json!({ "metadata": { "annotations": annotations } }))
+                .await
+                .map_err(failed)?;
+        }
+        Ok(())
+    }
+}
+
+fn holds_data(object: &Value) -> bool {
+    HOLDING_DATA.iter().any(|kind| object["kind"] == *kind)
+        || object["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete"
+}
+
+/// Whether the objects include the cluster's network plugin, or the definition or resource of the operator that runs it.
+fn runs_network(objects: &[&Value], agents: &[Value]) -> bool {
+    agents.iter().map(|agent| &agent["metadata"]).any(|agent| {
+        let owner = &agent["ownerReferences"][0];
+        objects.iter().any(|object| {
+            let uid = &object["metadata"]["uid"];
+            *uid == agent["uid"]
+                || (owner.is_object()
+                    && (*uid == owner["uid"] || object["spec"]["names"]["kind"] == owner["kind"]))
+        })
+    })
+}
+
+/// Whether an object only follows from others, or is on its way out.
+fn is_trace(id: &ObjectId, metadata: &Value, order: &RemovalOrder) -> bool {
+    let is_of_release = order
+        .release
+        .as_ref()
+        .is_some_and(|name| metadata["labels"]["owner"] == "helm" && metadata["labels"]["name"] == **name);
+    TRACES.iter().any(|(kind, name)| id.kind == *kind && name.is_none_or(|name| id.name == name))
+        || metadata["ownerReferences"][0].is_object()
+        || metadata["deletionTimestamp"].is_string()
+        || is_of_release
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_operator_of_a_network_counts_as_the_network() {
+        let agent = json!({ "metadata": { "uid": "agent", "ownerReferences": [{ "kind": "Installation", "uid": "owner" }] } });
+        let with_uid = |uid: &str| json!({ "metadata": { "uid": uid } });
+        let definition =
+            json!({ "metadata": { "uid": "definition" }, "spec": { "names": { "kind": "Installation" } } });
+        let runs = |object: Value| runs_network(&[&object], std::slice::from_ref(&agent));
+        assert_eq!(
+            [with_uid("agent"), with_uid("owner"), definition, with_uid("other")].map(runs),
+            [true, true, true, false]
+        );
+        assert!(!runs_network(&[&with_uid("other")], &[with_uid("agent")]));
+    }
+
+    #[test]
+    fn a_stateful_set_that_takes_its_claims_along_holds_data() {
+        let set = |policy: &str| json!({ "kind": "StatefulSet", "spec": { "persistentVolumeClaimRetentionPolicy": { "whenDeleted": policy } } });
+        assert_eq!([set("Delete"), set("Retain")].map(|object| holds_data(&object)), [true, false]);
+    }
+}

@@ -1,0 +1,257 @@
+//! Gives kube-proxy new settings, on one node first.
+//!
+//! During the trial, the DaemonSet replaces Pods only when they are deleted, and its template mounts a separate ConfigMap. The Pods of
+//! all other nodes therefore keep the former settings, even if they restart. The DaemonSet's annotation holds what the trial has changed.
+
+use std::net::IpAddr;
+
+use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::kube::{ApiError, Client, ObjectPath};
+use kubeadm::Context;
+use kubeadm::network::{has_failed, trouble};
+use kubeadm::observed::node_object::{is_ready, is_windows};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{ANNOTATION, NodeError, administrator, failed};
+
+const NAME: &str = "kube-proxy";
+/// The name of the trial's ConfigMap, Service and EndpointSlice.
+const TRIAL: &str = "kubewright-kube-proxy-trial";
+/// Holds the DaemonSet's own update strategy during a trial.
+const STRATEGY: &str = "kubewright.dev/strategy-before-trial";
+/// The oldest kernel for the mode nftables.
+const NFTABLES_KERNEL: [u64; 2] = [5, 13];
+/// The port of the trial's Service, which leads to the API servers.
+pub const TRIAL_PORT: u16 = 443;
+
+/// A request about the settings of kube-proxy. `settings` is a whole `KubeProxyConfiguration`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KubeProxyRequest {
+    /// Starts a trial on the first of these nodes that runs kube-proxy, and returns its name; `None` if the cluster has no kube-proxy.
+    Try { settings: String, nodes: Vec<String> },
+    /// Returns the [`TrialState`] of that node.
+    Observe { node: String },
+    /// Ends a trial, if there is one, and gives its node the stored settings again.
+    End,
+    /// Stores the settings, and restarts all Pods.
+    Configure { settings: String },
+}
+
+/// How far the Pod of a trial is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TrialState {
+    /// The Pod does not run yet, for this reason.
+    Starting(String),
+    /// The Pod has exited or cannot start, for this reason.
+    Failed(String),
+    /// The Pod runs. This is the address of a Service that was created after the former Pod had ended.
+    Running(IpAddr),
+}
+
+/// Carries out a request on this control-plane node's cluster.
+pub async fn kube_proxy(context: Context<'_>, request: KubeProxyRequest) -> Result<Value, NodeError> {
+    let client = administrator(context, None).await?;
+    match request {
+        KubeProxyRequest::Try { settings, nodes } => {
+            let old = with_old_kernel(&client, &settings).await.map_err(failed)?;
+            if !old.is_empty() {
+                return Err(NodeError::OldKernels { nodes: old.join(", ") });
+            }
+            start_trial(&client, &settings, &nodes).await.map(|node| json!(node))
+        }
+        KubeProxyRequest::Observe { node } => observe_trial(&client, &node).await.map(|state| json!(state)),
+        KubeProxyRequest::End => end_trial(&client, Value::Null).await.map(|()| Value::Null),
+        KubeProxyRequest::Configure { settings } => {
+            configure(&client, &settings, &context.clock.now().to_string()).await.map(|()| Value::Null)
+        }
+    }
+    .map_err(failed)
+}
+
+/// Whether a killed run has left a trial.
+pub(super) async fn has_trial(client: &Client) -> Result<bool, ApiError> {
+    Ok(client
+        .find(&daemon_set()?)
+        .await?
+        .is_some_and(|found| found["metadata"]["annotations"][STRATEGY].is_string()))
+}
+
+/// The nodes whose kernel is too old for these settings.
+async fn with_old_kernel(client: &Client, settings: &str) -> Result<Vec<String>, ApiError> {
+    if !yaml::parse(settings).is_ok_and(|document| document.root.to_json()["mode"] == "nftables") {
+        return Ok(Vec::new());
+    }
+    let old = |node: Value| {
+        let kernel = node["status"]["nodeInfo"]["kernelVersion"].as_str()?;
+        let numbers: Vec<u64> =
+            kernel.split(|c: char| !c.is_ascii_digit()).map_while(|number| number.parse().ok()).collect();
+        (!is_windows(&node) && numbers.as_slice() < NFTABLES_KERNEL.as_slice())
+            .then(|| format!("{} ({kernel})", node["metadata"]["name"].as_str().unwrap_or_default()))
+    };
+    client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, old).await
+}
+
+async fn start_trial(client: &Client, settings: &str, nodes: &[String]) -> Result<Option<String>, ApiError> {
+    end_trial(client, Value::Null).await?;
+    let (Some(set), Some(map)) =
+        (client.find(&daemon_set()?).await?, client.find(&path("v1", "ConfigMap", NAME)?).await?)
+    else {
+        return Ok(None);
+    };
+    let mut chosen = None;
+    for node in nodes {
+        chosen = pods(client, Some(node)).await?.into_iter().next().map(|pod| (node, pod));
+        if chosen.is_some() {
+            break;
+        }
+    }
+    let Some(((node, pod), volume)) = chosen.zip(volume_of(&set["spec"]["template"], NAME)) else {
+        return Ok(None);
+    };
+    let mut data = map["data"].clone();
+    data["config.conf"] = settings.into();
+    let patch = json!({
+        "metadata": { "annotations": { STRATEGY: set["spec"]["updateStrategy"].to_string() } },
+        "spec": { "updateStrategy": { "type": "OnDelete", "rollingUpdate": null }, "template": mounting(volume, TRIAL) },
+    });
+    client.create(&json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": TRIAL, "namespace": KUBE_SYSTEM }, "data": data })).await?;
+    client.patch_strategic(&daemon_set()?, &patch).await?;
+    delete(client, &pod).await?;
+    Ok(Some(node.clone()))
+}
+
+async fn observe_trial(client: &Client, node: &str) -> Result<TrialState, ApiError> {
+    let pods = pods(client, Some(node)).await?;
+    let pod = match pods.as_slice() {
+        [pod] if volume_of(pod, TRIAL).is_some() => pod,
+        all => {
+            // The controller may have replaced the deleted Pod before it saw the new template.
+            for former in all.iter().filter(|pod| {
+                volume_of(pod, TRIAL).is_none() && pod["metadata"]["deletionTimestamp"].is_null()
+            }) {
+                delete(client, former).await?;
+            }
+            return Ok(TrialState::Starting("the former Pod is being replaced".into()));
+        }
+    };
+    if has_failed(pod) || pod["status"]["containerStatuses"][0]["state"]["terminated"].is_object() {
+        let log = format!(
+            "{}/log?tailLines=1",
+            path("v1", "Pod", pod["metadata"]["name"].as_str().unwrap_or_default())?.path()
+        );
+        let last_line = client
+            .text(&log)
+            .await
+            .map(|line| format!("; its log ends with: {}", kubeadm::secrets::text(line.trim())))
+            .unwrap_or_default();
+        return Ok(TrialState::Failed(format!("kube-proxy exits or cannot start{last_line}")));
+    }
+    if !is_ready(pod) {
+        return Ok(TrialState::Starting(trouble(pod)));
+    }
+    let service = match client.find(&path("v1", "Service", TRIAL)?).await? {
+        Some(service) => service,
+        None => create_service(client).await?,
+    };
+    let address = service["spec"]["clusterIP"].as_str().and_then(|address| address.parse().ok());
+    Ok(address.map_or_else(
+        || TrialState::Starting("the Service of the trial has no address".into()),
+        TrialState::Running,
+    ))
+}
+
+/// Rules that the former Pod has left would still serve older Services.
+async fn create_service(client: &Client) -> Result<Value, ApiError> {
+    let mut slice = client
+        .get(&ObjectPath::collection("discovery.k8s.io/v1", "EndpointSlice", "default")?.named("kubernetes"))
+        .await?;
+    slice["metadata"] =
+        json!({ "name": TRIAL, "namespace": KUBE_SYSTEM, "labels": { "kubernetes.io/service-name": TRIAL } });
+    client.delete(&ObjectPath::of(&slice)?).await?;
+    client.create(&slice).await?;
+    let spec = json!({ "ports": [{ "name": slice["ports"][0]["name"], "port": TRIAL_PORT }] });
+    client.create(&json!({ "apiVersion": "v1", "kind": "Service", "metadata": { "name": TRIAL, "namespace": KUBE_SYSTEM }, "spec": spec })).await
+}
+
+/// Other changes of the ConfigMap and the DaemonSet are kept. A cluster may have a replacement for kube-proxy.
+async fn configure(client: &Client, settings: &str, now: &str) -> Result<(), ApiError> {
+    match client
+        .patch_strategic(&path("v1", "ConfigMap", NAME)?, &json!({ "data": { "config.conf": settings } }))
+        .await
+    {
+        Err(e) if !e.is_not_found() => Err(e),
+        // kube-proxy reads its configuration only when it starts.
+        _ => end_trial(client, json!({ "annotations": { ANNOTATION: now } })).await,
+    }
+}
+
+/// Undoes a trial. The Pod template gets `metadata` in the same change, unless that is null.
+async fn end_trial(client: &Client, metadata: Value) -> Result<(), ApiError> {
+    if let Some(set) = client.find(&daemon_set()?).await? {
+        let mut patch = json!({ "spec": { "template": volume_of(&set["spec"]["template"], TRIAL).map_or_else(|| json!({}), |volume| mounting(volume, NAME)) } });
+        if !metadata.is_null() {
+            patch["spec"]["template"]["metadata"] = metadata;
+        }
+        if let Some(strategy) =
+            set["metadata"]["annotations"][STRATEGY].as_str().and_then(|text| serde_json::from_str(text).ok())
+        {
+            patch["spec"]["updateStrategy"] = strategy;
+        }
+        client.patch_strategic(&daemon_set()?, &patch).await?;
+        for pod in pods(client, None).await?.iter().filter(|pod| volume_of(pod, TRIAL).is_some()) {
+            delete(client, pod).await?;
+        }
+    }
+    for (version, kind) in [("v1", "Service"), ("discovery.k8s.io/v1", "EndpointSlice"), ("v1", "ConfigMap")]
+    {
+        client.delete(&path(version, kind, TRIAL)?).await?;
+    }
+    if has_trial(client).await? {
+        client
+            .patch_strategic(&daemon_set()?, &json!({ "metadata": { "annotations": { STRATEGY: null } } }))
+            .await?;
+    }
+    Ok(())
+}
+
+/// The name of the volume by which a Pod or a template mounts a ConfigMap.
+fn volume_of<'a>(pod: &'a Value, config_map: &str) -> Option<&'a Value> {
+    pod["spec"]["volumes"]
+        .as_array()?
+        .iter()
+        .find(|volume| volume["configMap"]["name"] == config_map)
+        .map(|volume| &volume["name"])
+}
+
+fn mounting(volume: &Value, config_map: &str) -> Value {
+    json!({ "spec": { "volumes": [{ "name": volume, "configMap": { "name": config_map } }] } })
+}
+
+async fn pods(client: &Client, node: Option<&str>) -> Result<Vec<Value>, ApiError> {
+    let selector = node.map_or_else(
+        || format!("labelSelector=k8s-app={NAME}"),
+        |node| format!("fieldSelector=spec.nodeName={node}"),
+    );
+    let is_meant = |pod: &Value| {
+        pod["metadata"]["ownerReferences"][0]["name"] == NAME
+            && (node.is_some() || volume_of(pod, TRIAL).is_some())
+    };
+    client
+        .summarize(&ObjectPath::collection("v1", "Pod", KUBE_SYSTEM)?, Some(&selector), |pod| {
+            Some(pod).filter(is_meant)
+        })
+        .await
+}
+
+async fn delete(client: &Client, pod: &Value) -> Result<(), ApiError> {
+    client.delete(&path("v1", "Pod", pod["metadata"]["name"].as_str().unwrap_or_default())?).await.map(drop)
+}
+
+fn daemon_set() -> Result<ObjectPath, ApiError> {
+    path("apps/v1", "DaemonSet", NAME)
+}
+
+fn path(api_version: &str, kind: &str, name: &str) -> Result<ObjectPath, ApiError> {
+    Ok(ObjectPath::collection(api_version, kind, KUBE_SYSTEM)?.named(name))
+}
