@@ -32,13 +32,24 @@ impl GoTool {
             return Ok(program);
         }
         eprintln!("{name} {version} is missing; Go compiles it (some minutes)");
-        let told =
-            answer(Command::new("go").args(["mod", "download", "-json", &format!("{module}@{version}")]))?;
-        let downloaded: Value = serde_json::from_str(&told).unwrap_or_default();
         // Build inside the module: its `replace` directives apply only if it is the main module.
         let mut build = Command::new("go");
-        build.current_dir(downloaded["Dir"].as_str().unwrap_or_default()).arg("build").args(flags).arg("-o");
+        build
+            .current_dir(download(module, version)?)
+            .env("CGO_ENABLED", "0")
+            .arg("build")
+            .args(flags)
+            .arg("-o");
         answer(build.arg(&program).arg(folder))?;
         Ok(program)
     }
+}
+
+/// Returns the directory of a module. Go verifies the download against the public checksum database.
+pub fn download(module: &str, version: &str) -> Result<String, Error> {
+    let told = answer(Command::new("go").args(["mod", "download", "-json", &format!("{module}@{version}")]))?;
+    Ok(serde_json::from_str::<Value>(&told).unwrap_or_default()["Dir"]
+        .as_str()
+        .unwrap_or_default()
+        .to_owned())
 }

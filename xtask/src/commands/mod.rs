@@ -34,7 +34,7 @@ mod kill_campaign;
 mod mac;
 mod machines_campaign;
 mod machines_check;
-mod network_manifest;
+pub mod network_manifest;
 mod offline;
 pub mod packages;
 mod pod_network;

@@ -2,30 +2,50 @@
 
 use std::process::{Command, ExitCode};
 
+use super::go_tool::download;
 use super::packages::answer;
 use crate::arguments::{Arguments, Flag};
 use crate::documents::{in_tree, read, write};
 use crate::error::Error;
+use crate::fixture::Tool;
 
 pub const FLAGS: &[Flag] = &[];
 
 const DIRECTORY: &str = "crates/kubeadm/src/network/published";
 const MODULE: &str = "github.com/flannel-io/flannel";
 const MANIFEST: &str = "Documentation/kube-flannel.yml";
+/// Hubble would need certificates in the manifest. The agent runs Envoy itself, and users can choose another patch release by its tag.
+pub const CILIUM_VALUES: &str = "ipam.mode=kubernetes,hubble.enabled=false,envoy.enabled=false,operator.replicas=1,image.useDigest=false,\
+                             operator.image.useDigest=false";
 
 /// The arguments are the network, its version, and the manifest file unless it comes from a Go module.
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let words: Vec<&str> = arguments.words.iter().map(String::as_str).collect();
     let (network, version, file) = match words[..] {
         ["flannel", version] => {
-            // Go verifies the download against the public checksum database.
-            let module = format!("{MODULE}@{version}");
-            let told = answer(Command::new("go").args(["mod", "download", "-json", &module]))?;
-            let told: serde_json::Value = serde_json::from_str(&told).unwrap_or_default();
-            let directory = told["Dir"].as_str().unwrap_or_default();
-            let file = format!("{directory}/{MANIFEST}");
+            let file = format!("{}/{MANIFEST}", download(MODULE, version)?);
             write(&in_tree(DIRECTORY).join("kube-flannel.yml"), &read(file.as_ref())?)?;
             ("flannel", version, file)
+        }
+        ["cilium", version] => {
+            let mut helm = Command::new(Tool::Helm.ensure()?);
+            helm.args([
+                "template",
+                "cilium",
+                "--namespace=kube-system",
+                "--kube-version=1.37.0",
+                "--set",
+                CILIUM_VALUES,
+            ]);
+            let file = in_tree(DIRECTORY).join("cilium.yaml");
+            write(
+                &file,
+                &answer(helm.arg(format!(
+                    "{}/install/kubernetes/cilium",
+                    download("github.com/cilium/cilium", version)?
+                )))?,
+            )?;
+            ("cilium", version, file.display().to_string())
         }
         ["calico", version, file] => ("calico", version, file.to_owned()),
         _ => return Err(Error::UnexpectedWord { word: words.join(" ") }),
@@ -49,6 +69,7 @@ fn with_version(row: &str, network: &str, version: &str, digest: &str) -> String
         [name, earlier, _, url] if name == network => {
             [name, version, digest, &url.replace(earlier, version)].join("\t")
         }
+        [name, _, _] if name == network => [name, version, digest].join("\t"),
         _ => row.to_owned(),
     }
 }
