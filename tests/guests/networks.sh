@@ -3,7 +3,7 @@
 # repack BUNDLE VERSION: adds the images of all add-ons in /srv to a bundle, and Cilium's manifest for test machines.
 repack() {
     mkdir unpacked; tar -xf "$1" -C unpacked; rm "$1"
-    cp /srv/*/images/* unpacked/images
+    for images in /srv/*/images; do cp "$images"/* unpacked/images; done
     [ ! -e /srv/cilium ] || install -Dm644 /srv/cilium/cilium.yaml -t unpacked/root/opt/kubewright/networks
     kubewright bundle create --source dir:unpacked --kubernetes-version "$2" --output "$1"
     install unpacked/root/usr/bin/kubectl /usr/bin; rm -r unpacked

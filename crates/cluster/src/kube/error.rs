@@ -324,7 +324,7 @@ const DISRUPTION_BUDGET: &str = "DisruptionBudget";
 /// Parses one cause of a `metav1.Status` into its reason and message.
 fn cause(cause: &Value) -> Option<(String, String)> {
     let text = |field: &str| cause.get(field)?.as_str().map(str::to_owned);
-    Some((text("reason")?, text("message").unwrap_or_default()))
+    cause.is_object().then(|| (text("reason").unwrap_or_default(), text("message").unwrap_or_default()))
 }
 
 /// The default reason for an HTTP status, as in client-go.

@@ -95,6 +95,22 @@ impl Client {
         Ok(["v1"].into_iter().chain(versions).map(str::to_owned).collect())
     }
 
+    /// All versions of every API group that the server has.
+    pub async fn all_served_versions(&self) -> Result<Vec<String>, ApiError> {
+        let groups = self.get_raw("/apis").await?;
+        let versions = groups["groups"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|group| group["versions"].as_array())
+            .flatten();
+        Ok(["v1"]
+            .into_iter()
+            .chain(versions.filter_map(|version| version["groupVersion"].as_str()))
+            .map(str::to_owned)
+            .collect())
+    }
+
     /// Lists the objects of a discovered kind, each with `apiVersion` and `kind`. An empty namespace means
     /// all namespaces.
     pub async fn list_served(

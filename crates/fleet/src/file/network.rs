@@ -36,6 +36,12 @@ impl From<String> for Network {
 }
 
 impl Network {
+    /// The name of a known network, without its version.
+    pub(crate) fn choice(&self) -> Option<&'static str> {
+        let Source::Known(choice, _) = Source::parse(&self.name) else { return None };
+        Some(choice.name)
+    }
+
     /// The version that the file names.
     pub(crate) fn version(&self) -> Option<String> {
         let Source::Known(_, version) = Source::parse(&self.name) else { return None };

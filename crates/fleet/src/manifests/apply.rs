@@ -9,6 +9,7 @@ use lifecycle::node::manifests::{
 
 use super::dropped::{Dropped, ReleaseFate};
 use super::helm::{HelmError, Release};
+use super::{digest_of_job, has_run};
 use crate::FleetError;
 use crate::apply::Site;
 use crate::file::{Chart, ManifestEntry, State};
@@ -72,10 +73,19 @@ impl<'a> EntryRun<'a> {
 
     fn apply_objects(&self, entry: &ManifestEntry) -> Result<(), FleetError> {
         let (member, mut applied) = (self.site.connection, Vec::<ObjectId>::new());
+        let record = member
+            .manifests::<Inventory>(ManifestRequest::Inventory)?
+            .find(self.name)
+            .cloned()
+            .unwrap_or_default();
+        let due: Vec<_> =
+            entry.objects().iter().filter(|object| !has_run(&record, object)).cloned().collect();
+        let jobs: BTreeSet<String> = entry.objects().iter().filter_map(digest_of_job).collect();
         self.wait(|| {
             let objects = Objects {
-                all: entry.objects().get(applied.len()..).unwrap_or_default().to_vec(),
+                all: due.get(applied.len()..).unwrap_or_default().to_vec(),
                 namespace: entry.namespace().into(),
+                is_of_release: false,
             };
             let progress: ApplyProgress =
                 member.manifests(ManifestRequest::Apply { entry: self.name.into(), objects })?;
@@ -83,7 +93,11 @@ impl<'a> EntryRun<'a> {
             Ok(progress.obstacle)
         })?;
         self.wait(|| {
-            member.manifests(ManifestRequest::Finish { entry: self.name.into(), objects: applied.clone() })
+            member.manifests(ManifestRequest::Finish {
+                entry: self.name.into(),
+                objects: applied.clone(),
+                jobs: jobs.clone(),
+            })
         })
     }
 

@@ -13,6 +13,8 @@ use crate::drift::Difference;
 use crate::file::{ManifestEntry, State};
 use crate::plan::Note;
 
+const REPAIR_API: &str = "repair or delete its APIService: kubectl get apiservices";
+
 /// The objects and the release of one entry that the file has dropped, each with its fate.
 pub(super) struct Dropped<'a> {
     name: &'a str,
@@ -122,6 +124,10 @@ impl<'a> Dropped<'a> {
                     format!("keeps {id}, because {other} would be deleted with it"),
                     format!("delete {other} first"),
                 )),
+                ObjectFate::Unknown(api) => notes.push(note(
+                    format!("keeps {id}, because {api} does not say what it holds"),
+                    REPAIR_API.into(),
+                )),
                 _ => {}
             }
         }
@@ -142,6 +148,9 @@ impl<'a> Dropped<'a> {
                 }
                 ObjectFate::Occupied(other) => {
                     (format!("{other} would be deleted with {id}"), format!("delete {other} first"))
+                }
+                ObjectFate::Unknown(api) => {
+                    (format!("{api} does not say what {id} holds"), REPAIR_API.into())
                 }
                 _ => (format!("somebody else has replaced {id}"), "uninstall the release with helm".into()),
             };

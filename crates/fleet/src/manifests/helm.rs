@@ -8,8 +8,7 @@ use std::time::Duration;
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use host::Secret;
 use kubeadm::config::object_file;
-use kubeadm::secrets;
-use lifecycle::node::manifests::{ManifestRequest, ReleaseState, release_labels};
+use lifecycle::node::manifests::{ManifestRequest, ReleaseState, release_labels, without_secrets};
 use serde_json::{Value, json};
 
 use crate::connection::Connection;
@@ -30,6 +29,8 @@ const OVERRIDES: [&str; 10] = [
     "HELM_KUBETOKEN",
     "HELM_DEBUG",
 ];
+/// How many lines at the end of Helm's errors are shown.
+const ERROR_LINES: usize = 8;
 const HELM_MISSING: &str =
     "a chart needs helm 3.13 or later on this machine; see https://helm.sh/docs/intro/install";
 
@@ -64,7 +65,10 @@ impl<'a> Release<'a> {
     /// Renders a chart without a cluster, with the definitions that it installs first.
     pub fn template(self, chart: &Chart, kubernetes_version: &str) -> Result<Vec<Value>, HelmError> {
         let version = format!("--kube-version={kubernetes_version}");
-        objects(&run(self.command(&["template", "--include-crds", &version], Some(chart)), Some(chart))?)
+        objects(&run(
+            self.command(&["template", "--include-crds", "--skip-tests", &version], Some(chart)),
+            Some(chart),
+        )?)
     }
 
     /// Renders a chart as an upgrade or installation in this cluster would.
@@ -113,6 +117,10 @@ impl<'a> Release<'a> {
             &labels,
             &timeout,
         ];
+        // Helm 4 would apply on the server's side, and fail on a field that somebody has edited. Helm 3 does not know the flag.
+        let is_third = run(helm(&["version", "--short"]), None)?.trim_start_matches('v').starts_with("3.");
+        let words: Vec<&str> =
+            words.into_iter().chain((!is_third).then_some("--server-side=false")).collect();
         self.run_in(member, &words, Some(chart)).map(drop)
     }
 
@@ -122,19 +130,11 @@ impl<'a> Release<'a> {
             .map(drop)
     }
 
-    #[allow(
-        clippy::disallowed_methods,
-        reason = "Helm needs the user's environment for repositories and registries"
-    )]
     fn command(self, words: &[&str], chart: Option<&Chart>) -> Command {
-        let mut helm = Command::new("helm");
-        helm.args(words)
-            .arg(self.name)
-            .arg(format!("--namespace={}", self.namespace))
-            .env("KUBECONFIG", "/dev/null");
-        helm.args(chart.map(|_| "--values=-")).args(chart.iter().flat_map(|chart| &chart.arguments));
-        OVERRIDES.iter().for_each(|name| _ = helm.env_remove(name));
-        helm
+        let mut command = helm(words);
+        command.arg(self.name).arg(format!("--namespace={}", self.namespace));
+        command.args(chart.map(|_| "--values=-")).args(chart.iter().flat_map(|chart| &chart.arguments));
+        command
     }
 
     fn run_in(self, member: &Connection, words: &[&str], chart: Option<&Chart>) -> Result<String, HelmError> {
@@ -169,6 +169,17 @@ impl<'a> Release<'a> {
     }
 }
 
+#[allow(
+    clippy::disallowed_methods,
+    reason = "Helm needs the user's environment for repositories and registries"
+)]
+fn helm(words: &[&str]) -> Command {
+    let mut command = Command::new("helm");
+    command.args(words).env("KUBECONFIG", "/dev/null");
+    OVERRIDES.iter().for_each(|name| _ = command.env_remove(name));
+    command
+}
+
 fn not_run(error: impl ToString) -> HelmError {
     HelmError::NotRun(error.to_string())
 }
@@ -197,14 +208,11 @@ fn run(mut helm: Command, chart: Option<&Chart>) -> Result<String, HelmError> {
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    let printed = secrets::text(&String::from_utf8_lossy(&output.stderr));
+    let printed = without_secrets(&String::from_utf8_lossy(&output.stderr));
     let lines: Vec<&str> = printed.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     let last = lines.get(lines.len().saturating_sub(ERROR_LINES)..).unwrap_or_default();
     Err(HelmError::Failed(format!("helm has failed: {}", last.join(" "))))
 }
-
-/// How many lines at the end of Helm's errors are shown.
-const ERROR_LINES: usize = 8;
 
 fn objects(manifest: &str) -> Result<Vec<Value>, HelmError> {
     object_file::parse(manifest)

@@ -4,15 +4,17 @@
 
 mod apply;
 mod compare;
+mod compare_chart;
 mod dropped;
 mod helm;
 
 use std::collections::BTreeSet;
 
 use host::diagnostic::Fault;
-use lifecycle::node::manifests::{ManifestRequest, ObjectId, Objects, ReleaseState};
+use lifecycle::node::manifests::{InventoryEntry, ManifestRequest, ObjectId, Objects, ReleaseState};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use sha2::{Digest, Sha256};
 
 use crate::FleetError;
 use crate::agent::Question;
@@ -31,10 +33,26 @@ pub struct ManifestChanges {
     pub notes: Vec<Note>,
     /// Entries that cannot be applied.
     pub faults: Vec<Fault>,
-    /// Entries that the cluster refuses as it is now. An upgrade or other settings may change that.
+    /// Objects that the API server refuses. An upgrade or other settings may change that.
     pub refusals: Vec<Fault>,
-    /// Failed dry runs that earlier entries may cure.
-    pub warnings: Vec<String>,
+    /// Failed dry runs whose cause may be the state of the cluster, such as a webhook on a lost node.
+    pub doubts: Vec<Fault>,
+    /// Failed dry runs that the changes of earlier entries may cure.
+    pub curable: Vec<Fault>,
+}
+
+impl ManifestChanges {
+    /// Says where a run may stop, for a plan that has not refused these entries.
+    pub fn warnings(&self) -> Vec<String> {
+        let warning = |fault: &Fault| {
+            format!(
+                "the run stops at {}, unless the steps before it cure this: {}",
+                fault.place.as_deref().unwrap_or_default(),
+                fault.message
+            )
+        };
+        [&self.refusals, &self.doubts, &self.curable].into_iter().flatten().map(warning).collect()
+    }
 }
 
 impl Connection {
@@ -44,7 +62,11 @@ impl Connection {
 
     fn identify(&self, objects: &[Value], namespace: &str) -> Result<Vec<ObjectId>, FleetError> {
         let all = objects.iter().map(|object| ObjectId::of(object).stub()).collect();
-        self.manifests(ManifestRequest::Identify(Objects { all, namespace: namespace.into() }))
+        self.manifests(ManifestRequest::Identify(Objects {
+            all,
+            namespace: namespace.into(),
+            is_of_release: false,
+        }))
     }
 
     fn observe_release(&self, release: Release<'_>) -> Result<Option<ReleaseState>, FleetError> {
@@ -78,6 +100,19 @@ impl ClusterFile {
         }
         Ok(images)
     }
+}
+
+/// The digest of a Job that deletes itself when it has run.
+fn digest_of_job(object: &Value) -> Option<String> {
+    let deletes_itself = object["kind"] == "Job" && object["spec"]["ttlSecondsAfterFinished"].is_number();
+    deletes_itself.then(|| {
+        Sha256::digest(object.to_string()).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    })
+}
+
+/// Whether an object is such a Job, and has run as it is now.
+fn has_run(record: &InventoryEntry, object: &Value) -> bool {
+    digest_of_job(object).is_some_and(|digest| record.jobs.contains(&digest))
 }
 
 fn fault(entry: &str, message: String) -> Fault {

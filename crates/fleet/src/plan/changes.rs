@@ -295,6 +295,17 @@ impl Consequences {
             self.note(None, NETWORK, message, "change it there, and delete the field network");
             return false;
         }
+        if let Some(choice) = seen
+            .cluster
+            .plugin_choice
+            .as_deref()
+            .filter(|it| found.choice().is_some_and(|named| named != *it))
+        {
+            let message =
+                format!("{}: a running network cannot change its variant", stays(Some(choice), Some(name)));
+            self.note(None, NETWORK, message, &format!("name {choice} in the file"));
+            return false;
+        }
         match (former, plugin) {
             // An earlier release installed the plugin without recording it.
             (None, Some(_)) if !names_other_version => {}

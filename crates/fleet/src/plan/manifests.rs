@@ -13,12 +13,14 @@ impl Consequences {
         host: &HostSpec,
         planned: &[Step],
     ) -> Result<Self, FleetError> {
-        // After these steps, the cluster may accept what it refuses now.
-        let may_accept = planned.iter().any(|step| {
-            matches!(step.action, Action::UpgradeCluster | Action::ConfigureCluster | Action::ApplyNetwork)
-        });
+        let may_accept = planned
+            .iter()
+            .any(|step| matches!(step.action, Action::UpgradeCluster | Action::ConfigureCluster));
+        // A webhook that is down must not keep the nodes of a running cluster from being repaired.
+        let may_recover = !planned.is_empty() && planned.iter().all(|step| step.action != Action::Init);
+        let kinds = [(&found.faults, false), (&found.refusals, may_accept), (&found.doubts, may_recover)];
         let faults: Vec<_> =
-            found.faults.iter().chain(found.refusals.iter().filter(|_| !may_accept)).cloned().collect();
+            kinds.into_iter().filter(|(_, may_pass)| !may_pass).flat_map(|(all, _)| all.clone()).collect();
         if !faults.is_empty() {
             return Err(FleetError::Manifests { faults });
         }

@@ -168,8 +168,6 @@ impl Restore<'_> {
                 empty.map(|(name, facts)| (name.clone(), facts.clone())).collect(),
                 Default::default(),
             )?;
-            // Manifests come with the `apply` that follows.
-            seen.manifests = Default::default();
             founding = plan(file, &seen)?;
             founding.steps.retain(|step| step.action <= Action::Init);
             let with_proxy = file

@@ -4,6 +4,7 @@ use std::io::BufRead;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::api::endpoint::{join_host_port, parse_host_port};
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::addons::windows::KUBE_PROXY_WINDOWS;
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
@@ -126,12 +127,11 @@ pub async fn apply(
             Some(windows::backend(&backend.or_else(|| manifest.flannel_backend()).unwrap_or_default())?);
     }
     if let Some(named) = known.zip(request.source.variant()) {
-        let endpoint = Some(cluster.control_plane_endpoint.clone())
-            .filter(|it| !it.is_empty())
-            .unwrap_or_else(|| client.address());
+        let endpoint = endpoint(&cluster.control_plane_endpoint, client.address());
         variant::apply(&mut manifest, variant::choose(&client, named, earlier).await?, &endpoint)
             .map_err(failed)?;
     }
+    request.source.fit_families(&mut manifest, &ranges);
     warnings.extend(fit(&mut manifest, &ranges, backend).map_err(failed)?);
     let added =
         for_windows.then(|| windows::add(&mut manifest, &cluster, &installed, request.windows.as_ref()));
@@ -185,6 +185,15 @@ pub async fn apply(
     Ok(Applied::Done { title, change, status: status?, windows_image })
 }
 
+/// The `host:port` of the API servers. An endpoint without a port has that of the kubeconfig's server.
+fn endpoint(configured: &str, of_kubeconfig: String) -> String {
+    match (parse_host_port(configured), parse_host_port(&of_kubeconfig)) {
+        (Ok((_, port)), _) if !port.is_empty() => configured.into(),
+        (Ok((host, _)), Ok((_, port))) => join_host_port(&host, &port),
+        _ => of_kubeconfig,
+    }
+}
+
 /// Marks the DaemonSet, so that later runs know that applying the published manifest would drop settings.
 fn mark_customized(manifest: &mut Manifest) {
     let annotations = manifest.agent_mut().and_then(|agent| fields_at(agent, &["metadata", "annotations"]));
@@ -199,6 +208,7 @@ pub async fn require(context: Context<'_>, source: &Source, range: &str) -> Resu
     let ranges = PodRanges::parse(range)
         .or((!needs_range(&manifest)).then(PodRanges::default))
         .ok_or(NetworkError::NoPodRange)?;
+    source.fit_families(&mut manifest, &ranges);
     fit(&mut manifest, &ranges, source.backend()).map_err(failed)?;
     let known = manifest.agent().map_err(failed)?.known();
     // Only Linux has these directories, and only the module makes the second.

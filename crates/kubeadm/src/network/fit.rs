@@ -153,7 +153,7 @@ fn cilium(
     let missing = || ManifestError::NoSettings { entry: "ipam" };
     let entries = manifest.entries_with("ipam").ok_or_else(missing)?;
     if ranges.v6.is_some() && entries.get("enable-ipv6").is_none_or(|enabled| enabled != "true") {
-        let help = "render it again with: --set ipv6.enabled=true";
+        let help = "render its Helm chart with --set ipv6.enabled=true, and name that manifest";
         return Err(ManifestError::Ipv4Only { title: known.title, help });
     }
     if entries.get("ipam").is_some_and(|ipam| ipam == "cluster-pool") {

@@ -47,7 +47,7 @@ pub use status::{
     reason as trouble,
 };
 pub use traffic::Traffic;
-pub use variant::follow_endpoint;
+pub use variant::{follow_endpoint, running_choice};
 pub(crate) use windows::find as find_daemon_set;
 pub use windows::{WindowsRequest, other_transport, serves_windows};
 

@@ -45,6 +45,8 @@ struct Peer {
     name: String,
     addresses: Vec<IpAddr>,
     targets: Vec<SocketAddr>,
+    /// Whether a Pod is among the targets. A host's firewall may guard the address of its tunnel.
+    has_pod: bool,
 }
 
 impl Traffic {
@@ -69,7 +71,10 @@ impl Traffic {
                 .extend(tunnels.remove(&peer.name).map(|address| SocketAddr::new(address, KUBELET_PORT)));
             let selector = format!("fieldSelector=spec.nodeName={},status.phase=Running", peer.name);
             let pods = client.sample(&ObjectPath::collection("v1", "Pod", "")?, Some(&selector)).await?;
-            peer.targets.extend(pods.iter().filter_map(|pod| target_in(pod, &guarded)).take(PODS_TRIED));
+            let of_pods: Vec<SocketAddr> =
+                pods.iter().filter_map(|pod| target_in(pod, &guarded)).take(PODS_TRIED).collect();
+            peer.has_pod = !of_pods.is_empty();
+            peer.targets.extend(of_pods);
         }
         for (peer, outcome) in others.iter().zip(join_all(others.iter().map(Peer::is_reached)).await) {
             match outcome {
@@ -100,6 +105,7 @@ impl Peer {
         (is_ready(node) && !is_windows(node)).then(|| Self {
             name: node["metadata"]["name"].as_str().unwrap_or_default().into(),
             addresses: internal_addresses(node).iter().filter_map(|address| address.parse().ok()).collect(),
+            has_pod: false,
             targets: tunnels
                 .filter_map(|address| Some(SocketAddr::new(address.parse().ok()?, KUBELET_PORT)))
                 .collect(),
@@ -113,7 +119,7 @@ impl Peer {
         if responds(&self.targets).await {
             return Some(true);
         }
-        (!self.targets.is_empty() && responds(&direct).await).then_some(false)
+        (self.has_pod && responds(&direct).await).then_some(false)
     }
 }
 

@@ -1,14 +1,17 @@
 //! The variants of Calico and Cilium: VXLAN instead of BGP, and Cilium in place of kube-proxy.
 
 use cluster::api::endpoint::parse_host_port;
+use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
-use cluster::ports::API_SERVER_PORT;
 use serde_json::{Value, json};
 
 use super::agent::Agent;
 use super::error::{ManifestError, NetworkError};
-use super::known::{CALICO, CILIUM, Known, Variant};
+use super::known::{CALICO, CHOICES, CILIUM, Known, Variant};
 use super::manifest::Manifest;
+use super::ranges::PodRanges;
+use super::source::Source;
+use super::status::agents;
 use crate::config::object_file::{fields_at, kind};
 
 /// The annotation of workloads that reach the API servers at the control-plane endpoint, and move with it.
@@ -20,36 +23,48 @@ const SWITCHES: [(&Known, Variant, [&str; 3]); 2] = [
     (&CILIUM, Variant::WithoutKubeProxy, ["cilium-config", "kube-proxy-replacement", "true"]),
 ];
 
+/// The variant of a running Calico or Cilium; `None` for other plugins.
+async fn of_running(client: &Client, agent: Agent<'_>) -> Result<Option<Variant>, ApiError> {
+    let Some((_, variant, [map, key, value])) =
+        SWITCHES.into_iter().find(|(plugin, ..)| Some(*plugin) == agent.known())
+    else {
+        return Ok(None);
+    };
+    let settings =
+        client.find(&ObjectPath::collection("v1", "ConfigMap", agent.namespace())?.named(map)).await?;
+    Ok(Some(if settings.is_some_and(|found| found["data"][key] == value) { variant } else { Variant::Usual }))
+}
+
+/// The name of the cluster's network, such as `calico-vxlan`, if its plugin has a variant that cannot change.
+pub async fn running_choice(client: &Client) -> Result<Option<&'static str>, ApiError> {
+    let daemon_sets = agents(client).await?;
+    let Some(agent) = daemon_sets.iter().find_map(Agent::of) else { return Ok(None) };
+    let variant = of_running(client, agent).await?;
+    Ok(CHOICES
+        .iter()
+        .find(|choice| Some(choice.network) == agent.known() && Some(choice.variant) == variant)
+        .map(|choice| choice.name))
+}
+
 /// Chooses the variant for a plugin that the user has named. A running plugin keeps its variant.
 pub(super) async fn choose(
     client: &Client,
     (known, named): (&Known, Variant),
     running: Option<Agent<'_>>,
 ) -> Result<Variant, NetworkError> {
-    let Some((_, variant, [map, key, value])) = SWITCHES.into_iter().find(|(plugin, ..)| *plugin == known)
-    else {
-        return Ok(named);
+    let kube_proxy = ObjectPath::collection("apps/v1", "DaemonSet", KUBE_SYSTEM)
+        .map_err(ApiError::from)?
+        .named("kube-proxy");
+    let (possible, refusal) = match running {
+        Some(agent) => (
+            of_running(client, agent).await?.unwrap_or(named),
+            NetworkError::OtherVariant { title: known.title },
+        ),
+        None if known != &CILIUM => return Ok(named),
+        None if client.find(&kube_proxy).await?.is_none() => return Ok(Variant::WithoutKubeProxy),
+        None => (Variant::Usual, NetworkError::HasKubeProxy),
     };
-    let find = async |version, kind, namespace: &str, name| {
-        client.find(&ObjectPath::collection(version, kind, namespace)?.named(name)).await
-    };
-    let is_on = match running {
-        Some(agent) => find("v1", "ConfigMap", agent.namespace(), map)
-            .await?
-            .is_some_and(|found| found["data"][key] == value),
-        None if known == &CILIUM => {
-            find("apps/v1", "DaemonSet", cluster::artifacts::object::KUBE_SYSTEM, "kube-proxy")
-                .await?
-                .is_none()
-        }
-        None => named == variant,
-    };
-    match (is_on, named == variant) {
-        (true, _) => Ok(variant),
-        (false, false) => Ok(Variant::Usual),
-        (false, true) if running.is_none() => Err(NetworkError::HasKubeProxy),
-        (false, true) => Err(NetworkError::OtherVariant { title: known.title }),
-    }
+    if named == Variant::Usual || named == possible { Ok(possible) } else { Err(refusal) }
 }
 
 /// Turns a variant on in the plugin's usual manifest. `endpoint` is the cluster's `host:port`.
@@ -73,6 +88,17 @@ pub(super) fn apply(manifest: &mut Manifest, variant: Variant, endpoint: &str) -
     Ok(())
 }
 
+impl Source {
+    /// Turns on IPv6 in the manifest of a named Cilium, if the cluster has both families.
+    pub(super) fn fit_families(&self, manifest: &mut Manifest, ranges: &PodRanges) {
+        if self.variant().is_some() && ranges.v4.is_some() && ranges.v6.is_some() {
+            manifest
+                .entries_with("enable-ipv6")
+                .map(|settings| settings.insert("enable-ipv6".into(), "true".into()));
+        }
+    }
+}
+
 /// Nodes in one subnet encapsulate too, because clouds drop packets from addresses that they do not know.
 fn use_vxlan(container: &mut Value) {
     set_variables(container, [("CALICO_IPV4POOL_IPIP", "Never"), ("CALICO_IPV4POOL_VXLAN", "Always")]);
@@ -86,7 +112,6 @@ fn use_vxlan(container: &mut Value) {
 /// Without kube-proxy, nothing serves the address of the Service `kubernetes` before the plugin runs.
 fn point_to(workload: &mut Value, endpoint: &str) {
     let (host, port) = parse_host_port(endpoint).unwrap_or_default();
-    let port = if port.is_empty() { API_SERVER_PORT.to_string() } else { port };
     containers(workload).for_each(|container| {
         set_variables(container, [("KUBERNETES_SERVICE_HOST", &host), ("KUBERNETES_SERVICE_PORT", &port)])
     });
@@ -141,7 +166,7 @@ mod tests {
     #[test]
     fn every_container_of_cilium_gets_the_endpoint_once() {
         let mut manifest = Manifest::parse(CILIUM.published().unwrap().text().unwrap()).unwrap();
-        apply(&mut manifest, Variant::WithoutKubeProxy, "api.example.org").unwrap();
+        apply(&mut manifest, Variant::WithoutKubeProxy, "api.example.org:6443").unwrap();
         apply(&mut manifest, Variant::WithoutKubeProxy, "[fd00::1]:7443").unwrap();
         let text = manifest.to_yaml();
         let count = manifest.objects.iter_mut().flat_map(containers).count();

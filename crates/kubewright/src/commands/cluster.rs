@@ -132,8 +132,9 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
     }
     if matches!(
         command.invocation.task,
-        Task::Cluster(Cluster::Plan | Cluster::Apply | Cluster::Restore | Cluster::Up | Cluster::Scale)
+        Task::Cluster(Cluster::Plan | Cluster::Apply | Cluster::Up | Cluster::Scale)
     ) {
+        // A restore brings the add-ons of its backup, and must not depend on downloads.
         read_manifests(command, path, &mut found)?;
     }
     Ok(found)
@@ -218,11 +219,7 @@ fn compare<'f>(
     let running = plan.member.as_ref().map(|_| &seen.cluster);
     warn(command, file.size_warnings(running, plan.unlisted.len()));
     warn(command, fleet::plan::runtime_warnings(file, &seen));
-    warn(command, seen.manifests.warnings.clone());
-    warn(
-        command,
-        seen.manifests.refusals.iter().cloned().map(kubeadm::config::user_file::as_warning).collect(),
-    );
+    warn(command, seen.manifests.warnings());
     Ok((fleet, seen, plan))
 }
 

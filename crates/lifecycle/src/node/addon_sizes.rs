@@ -21,7 +21,7 @@ use super::remove::administrator;
 /// The beginning of every [`AddonSizes::field`].
 pub const ADDON_FIELDS: &str = "addons.";
 /// The field manager that API servers derive from the user agent of this program, and from that of kubeadm.
-const OWN_MANAGER: &str = "kubeadm";
+pub(super) const OWN_MANAGER: &str = "kubeadm";
 const CORRECT_HELP: &str = "correct the entry under addons, or delete it";
 const OWNER_HELP: &str =
     "delete the value from the file; or, to take it over, apply the file once with the present value";

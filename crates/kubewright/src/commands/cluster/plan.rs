@@ -17,6 +17,8 @@ use crate::render::{self, table};
 /// The help on how to keep kubelet settings across an upgrade.
 pub(super) const HELP_TO_KEEP: &str =
     "  help: to keep settings of a kubelet, add them to the patches of its host ('patches' in the file)\n";
+const MODE_CHANGES: &str =
+    "while its kube-proxy changes the mode, a node cannot open connections to Services for a moment";
 const NFTABLES_DIFFERS: &str = "with nftables, NodePorts respond only at a node's primary address, not at 127.0.0.1, and kube-proxy does \
                                 not open the firewall for them";
 const IPVS_CONNECTIONS_END: &str = "open connections to Services end when a node leaves IPVS";
@@ -189,6 +191,7 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
         let (leaves_ipvs, gets_nftables) =
             (from.as_deref() == Some("ipvs"), to.as_deref() == Some("nftables"));
         let notes = [
+            (true, MODE_CHANGES),
             (gets_nftables, NFTABLES_DIFFERS),
             (leaves_ipvs, IPVS_CONNECTIONS_END),
             (leaves_ipvs && !gets_nftables, IPVS_STAYS),

@@ -20,7 +20,7 @@ impl Cluster {
     pub(super) async fn apply(
         &mut self,
         entry: &str,
-        Objects { all, namespace }: Objects,
+        Objects { all, namespace, .. }: Objects,
     ) -> Result<ApplyProgress, NodeError> {
         let (mut located, mut progress) = (Vec::new(), ApplyProgress::default());
         for mut object in all {
@@ -55,7 +55,7 @@ impl Cluster {
 
     async fn apply_one(&self, path: &ObjectPath, mut object: Value) -> Result<(), Rejection> {
         if self
-            .adapt(path, &mut object)
+            .adapt(path, &mut object, false)
             .await?
             .is_some_and(|(present, _)| present["metadata"]["deletionTimestamp"].is_string())
         {

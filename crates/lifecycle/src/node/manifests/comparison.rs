@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::removal::{CREATED, is_created_by_file};
 use super::{Cluster, ObjectId, Objects};
+use crate::node::addon_sizes::OWN_MANAGER;
 use crate::node::drift::fields;
 use crate::node::own_settings::Altered;
 
@@ -61,18 +62,18 @@ impl From<ApiError> for Rejection {
         // A field that the schema lacks is a status 500 without causes. A webhook that fails is one with a cause.
         let is_unknown_field =
             matches!(&error, ApiError::Status { code: 500, causes, .. } if causes.is_empty());
-        Self {
-            reason: secrets::text(&error.to_string()).trim_end().to_owned(),
-            is_lasting: error.is_final() || is_unknown_field,
-        }
+        Self { reason: without_secrets(&error.to_string()), is_lasting: error.is_final() || is_unknown_field }
     }
 }
 
 impl Cluster {
-    pub(super) async fn compare(&mut self, Objects { all, namespace }: Objects) -> Vec<ObjectComparison> {
+    pub(super) async fn compare(
+        &mut self,
+        Objects { all, namespace, is_of_release }: Objects,
+    ) -> Vec<ObjectComparison> {
         let mut comparisons = Vec::new();
         for mut object in all {
-            let outcome = self.dry_run(&mut object, &namespace).await;
+            let outcome = self.dry_run(&mut object, &namespace, is_of_release).await;
             let outcome = outcome.unwrap_or_else(|Rejection { reason, is_lasting }| ObjectOutcome::Refused {
                 reason,
                 is_lasting,
@@ -82,9 +83,14 @@ impl Cluster {
         comparisons
     }
 
-    async fn dry_run(&mut self, object: &mut Value, namespace: &str) -> Result<ObjectOutcome, Rejection> {
+    async fn dry_run(
+        &mut self,
+        object: &mut Value,
+        namespace: &str,
+        is_of_release: bool,
+    ) -> Result<ObjectOutcome, Rejection> {
         let Some(path) = self.locate(object, namespace).await? else { return Ok(ObjectOutcome::UnknownKind) };
-        if let Some((present, applied)) = self.adapt(&path, object).await? {
+        if let Some((present, applied)) = self.adapt(&path, object, is_of_release).await? {
             let is_drift = !losing_managers(&present, &applied).is_empty();
             let fields = changed_fields(&substance(present), &substance(applied));
             return Ok(if fields.is_empty() {
@@ -117,15 +123,16 @@ impl Cluster {
         &self,
         path: &ObjectPath,
         object: &mut Value,
+        is_of_release: bool,
     ) -> Result<Option<(Value, Value)>, Rejection> {
         let present = self.client.find(path).await?;
-        if let Some(annotations) = fields_at(object, &["metadata", "annotations"]) {
+        if !is_of_release && let Some(annotations) = fields_at(object, &["metadata", "annotations"]) {
             annotations.remove(CREATED.0);
             let is_own = present.as_ref().is_none_or(is_created_by_file);
             annotations.extend(is_own.then(|| (CREATED.0.into(), CREATED.1.into())));
         }
         let Some(present) = present else { return Ok(None) };
-        if let Some(owner) = other_owner(&present) {
+        if let Some(owner) = other_owner(&present).filter(|_| !is_of_release) {
             return Err(Rejection { reason: format!("it belongs to {owner}"), is_lasting: true });
         }
         let dry_run = async |object: &Value| {
@@ -169,7 +176,7 @@ fn losing_managers<'a>(present: &'a Value, applied: &Value) -> Vec<&'a str> {
 }
 
 /// Takes over the present values of fields for which manifests have only a placeholder: injected CA certificates, aggregated
-/// rules, and the replicas of an autoscaler.
+/// rules, the replicas of an autoscaler, and the sizes from the field `addons`.
 fn leave_to_controllers(object: &mut Value, present: &Value, losers: &[&str]) {
     let webhooks = object["webhooks"].as_array().map_or(0, Vec::len);
     let mut pointers: Vec<String> = (0..webhooks)
@@ -178,12 +185,38 @@ fn leave_to_controllers(object: &mut Value, present: &Value, losers: &[&str]) {
         .collect();
     pointers.extend(["/spec/caBundle", "/spec/conversion/webhook/clientConfig/caBundle"].map(String::from));
     pointers.extend(object["aggregationRule"].is_object().then(|| "/rules".into()));
-    pointers.extend(losers.contains(&"kube-controller-manager").then(|| "/spec/replicas".into()));
+    pointers.extend(
+        losers
+            .iter()
+            .any(|name| ["kube-controller-manager", OWN_MANAGER].contains(name))
+            .then(|| "/spec/replicas".into()),
+    );
+    if losers.contains(&OWN_MANAGER) {
+        let containers = object["spec"]["template"]["spec"]["containers"].as_array().map_or(0, Vec::len);
+        pointers.extend(
+            (0..containers).map(|number| format!("/spec/template/spec/containers/{number}/resources")),
+        );
+        pointers.extend(
+            ["strategy", "updateStrategy"].map(|field| format!("/spec/{field}/rollingUpdate/maxUnavailable")),
+        );
+    }
     for pointer in pointers {
         if let (Some(wanted), Some(found)) = (object.pointer_mut(&pointer), present.pointer(&pointer)) {
             wanted.clone_from(found);
         }
     }
+}
+
+/// Redacts an error of the API server or of Helm. The API server quotes whole parts of an object, such as a Pod template.
+pub fn without_secrets(message: &str) -> String {
+    let parts = message
+        .split_once('{')
+        .map(|(before, rest)| (before, rest.rsplit_once('}').map_or("", |(_, after)| after)));
+    secrets::text(
+        &parts.map_or_else(|| message.to_owned(), |(before, after)| format!("{before}{HIDDEN}{after}")),
+    )
+    .trim_end()
+    .to_owned()
 }
 
 /// The fields in which two states of an object differ, without secrets.
@@ -219,6 +252,12 @@ mod tests {
         assert_eq!(shown, [HIDDEN, HIDDEN, "two"]);
         let secret = |value: &str| json!({ "kind": "Secret", "data": { "image": value } });
         assert_eq!(changed_fields(&secret("one"), &secret("two"))[0].to.as_deref(), Some(HIDDEN));
+    }
+
+    #[test]
+    fn a_quoted_pod_template_is_hidden() {
+        let message = r#"spec.template: Invalid value: {"env":[{"name":"DB","value":"swordfish"}]}: field is immutable"#;
+        assert_eq!(without_secrets(message), "spec.template: Invalid value: (hidden): field is immutable");
     }
 
     #[test]

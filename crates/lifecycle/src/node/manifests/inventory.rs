@@ -31,6 +31,8 @@ pub struct InventoryEntry {
     pub objects: BTreeSet<ObjectId>,
     /// Whether the objects have become ready since they last changed.
     pub is_finished: bool,
+    /// The digests of the Jobs that have run, and then delete themselves.
+    pub jobs: BTreeSet<String>,
     /// The Helm release, if the entry is a chart.
     pub release: Option<ReleaseRecord>,
 }

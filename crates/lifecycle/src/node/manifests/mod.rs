@@ -6,10 +6,12 @@ mod application;
 mod comparison;
 mod inventory;
 mod object_id;
+mod occupants;
 mod readiness;
 mod release;
 mod removal;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
@@ -20,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 pub use application::ApplyProgress;
-pub use comparison::{ObjectComparison, ObjectOutcome, changed_fields};
+pub use comparison::{ObjectComparison, ObjectOutcome, changed_fields, without_secrets};
 pub use inventory::{Inventory, InventoryEntry, ReleaseRecord};
 pub use object_id::{DEFINITION, ObjectId};
 pub use readiness::Obstacle;
@@ -37,6 +39,8 @@ pub struct Objects {
     pub all: Vec<Value>,
     /// The default namespace.
     pub namespace: String,
+    /// Whether the objects belong to a Helm release, and are only compared.
+    pub is_of_release: bool,
 }
 
 /// A request about the manifests of a cluster. `entry` is always the name of an entry in the cluster file.
@@ -52,8 +56,8 @@ pub enum ManifestRequest {
     Apply { entry: String, objects: Objects },
     /// Returns the [`Obstacle`] of the first object that is not ready.
     Await(Vec<ObjectId>),
-    /// Like [`Self::Await`]. If all objects are ready, the entry is recorded as finished.
-    Finish { entry: String, objects: Vec<ObjectId> },
+    /// Like [`Self::Await`]. If all objects are ready, the entry is recorded as finished, with these digests of Jobs.
+    Finish { entry: String, objects: Vec<ObjectId>, jobs: BTreeSet<String> },
     /// Returns the [`ObjectFate`] that each object would have.
     CheckRemoval(RemovalOrder),
     /// Deletes objects, and returns an [`Obstacle`] until they are gone.
@@ -75,7 +79,7 @@ pub async fn answer(context: Context<'_>, request: ManifestRequest) -> Result<Va
     let mut cluster = Cluster { client: administrator(context, None).await?, kinds: ServedKinds::default() };
     Ok(match request {
         ManifestRequest::Inventory => json!(Inventory::load(&cluster.client).await?),
-        ManifestRequest::Identify(Objects { mut all, namespace }) => {
+        ManifestRequest::Identify(Objects { mut all, namespace, .. }) => {
             for object in &mut all {
                 cluster.locate(object, &namespace).await.map_err(failed)?;
             }
@@ -84,7 +88,9 @@ pub async fn answer(context: Context<'_>, request: ManifestRequest) -> Result<Va
         ManifestRequest::Compare(objects) => json!(cluster.compare(objects).await),
         ManifestRequest::Apply { entry, objects } => json!(cluster.apply(&entry, objects).await?),
         ManifestRequest::Await(objects) => json!(cluster.first_obstacle(&objects).await),
-        ManifestRequest::Finish { entry, objects } => json!(cluster.finish(&entry, &objects).await?),
+        ManifestRequest::Finish { entry, objects, jobs } => {
+            json!(cluster.finish(&entry, &objects, jobs).await?)
+        }
         ManifestRequest::CheckRemoval(order) => {
             json!(
                 cluster

@@ -1,5 +1,7 @@
 //! Decides whether applied objects are ready.
 
+use std::collections::BTreeSet;
+
 use cluster::kube::{ApiError, ObjectPath};
 use kubeadm::config::object_file::kind;
 use kubeadm::network::{Kubelet, trouble};
@@ -26,10 +28,15 @@ impl Cluster {
         &mut self,
         entry: &str,
         objects: &[ObjectId],
+        jobs: BTreeSet<String>,
     ) -> Result<Option<Obstacle>, NodeError> {
         let obstacle = self.first_obstacle(objects).await;
         if obstacle.is_none() {
-            Inventory::change(&self.client, |inventory| inventory.entry(entry).is_finished = true).await?;
+            let record = |inventory: &mut Inventory| {
+                let record = inventory.entry(entry);
+                (record.is_finished, record.jobs) = (true, jobs);
+            };
+            Inventory::change(&self.client, record).await?;
         }
         Ok(obstacle)
     }
@@ -62,17 +69,31 @@ impl Cluster {
                 true,
             )));
         }
-        let lost_nodes = if id.kind == "DaemonSet" { self.lost_nodes().await? } else { 0 };
-        let Some(reason) = shortfall(&object, lost_nodes) else { return Ok(None) };
+        let lost_pods = if id.kind == "DaemonSet" { self.lost_pods(id, &object).await? } else { 0 };
+        let Some(reason) = shortfall(&object, lost_pods) else { return Ok(None) };
         let cause =
             self.trouble_of_pods(id, &object).await?.map(|cause| format!("; {cause}")).unwrap_or_default();
         Ok(Some((reason + &cause, false)))
     }
 
-    async fn lost_nodes(&self) -> Result<u64, ApiError> {
-        let is_lost = |node: Value| (Kubelet::of(&node) == Kubelet::Lost).then_some(());
-        Ok(self.client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, is_lost).await?.len()
-            as u64)
+    /// How many Pods of a DaemonSet are on lost nodes.
+    async fn lost_pods(&self, id: &ObjectId, daemon_set: &Value) -> Result<u64, ApiError> {
+        let lost =
+            |node: Value| (Kubelet::of(&node) == Kubelet::Lost).then(|| node["metadata"]["name"].clone());
+        let nodes = self.client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, lost).await?;
+        let is_lost = |pod: Value| {
+            (pod["metadata"]["ownerReferences"][0]["uid"] == daemon_set["metadata"]["uid"]
+                && nodes.contains(&pod["spec"]["nodeName"]))
+            .then_some(())
+        };
+        if nodes.is_empty() {
+            return Ok(0);
+        }
+        Ok(self
+            .client
+            .summarize(&ObjectPath::collection("v1", "Pod", &id.namespace)?, None, is_lost)
+            .await?
+            .len() as u64)
     }
 
     async fn trouble_of_pods(&self, id: &ObjectId, workload: &Value) -> Result<Option<String>, ApiError> {
@@ -89,8 +110,8 @@ impl Cluster {
     }
 }
 
-/// What an object lacks to be ready. A DaemonSet cannot have Pods on lost nodes.
-fn shortfall(object: &Value, lost_nodes: u64) -> Option<String> {
+/// What an object lacks to be ready. The Pods of a DaemonSet on lost nodes cannot become ready.
+fn shortfall(object: &Value, lost_pods: u64) -> Option<String> {
     let status = |field: &str| object["status"][field].as_u64().unwrap_or_default();
     let lacks = |name: &str| {
         let found = condition(object, name);
@@ -111,7 +132,8 @@ fn shortfall(object: &Value, lost_nodes: u64) -> Option<String> {
         "Job" => return lacks("Complete").filter(|_| spec["suspend"] != true),
         "Pod" => return lacks("Ready").filter(|_| object["status"]["phase"] != "Succeeded"),
         "DaemonSet" => (
-            status("desiredNumberScheduled").saturating_sub(lost_nodes),
+            status("desiredNumberScheduled")
+                .saturating_sub(lost_pods.saturating_sub(status("numberMisscheduled"))),
             status("updatedNumberScheduled"),
             status("numberAvailable"),
         ),
@@ -159,6 +181,6 @@ mod tests {
             "DaemonSet",
             json!({ "desiredNumberScheduled": 3, "updatedNumberScheduled": 3, "numberAvailable": 2 }),
         );
-        assert_eq!([0, 1].map(|lost_nodes| shortfall(&object, lost_nodes).is_none()), [false, true]);
+        assert_eq!([0, 1].map(|lost_pods| shortfall(&object, lost_pods).is_none()), [false, true]);
     }
 }

@@ -7,6 +7,7 @@ use kubeadm::network;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::occupants::Leaving;
 use super::{Cluster, DEFINITION, Inventory, NodeError, ObjectId, Obstacle, failed};
 
 /// The annotation of objects, and the label of releases, that a cluster file has created. Nothing else is ever deleted.
@@ -15,15 +16,6 @@ pub const CREATED: (&str, &str) = ("kubewright.dev/created-by", "cluster-file");
 const KEEP: (&str, &str) = ("helm.sh/resource-policy", "keep");
 /// Kinds whose deletion destroys data.
 const HOLDING_DATA: [&str; 4] = ["Namespace", DEFINITION, "PersistentVolume", "PersistentVolumeClaim"];
-/// What Kubernetes and controllers leave in a namespace without naming an owner, by kind and, where it matters, name.
-const TRACES: [(&str, Option<&str>); 6] = [
-    ("ConfigMap", Some("kube-root-ca.crt")),
-    ("ServiceAccount", Some("default")),
-    ("Endpoints", None),
-    ("EndpointSlice", None),
-    ("Event", None),
-    ("Lease", None),
-];
 
 /// Objects that the cluster file no longer has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +41,8 @@ pub enum ObjectFate {
     Protected(String),
     /// The object stays, because deleting it would delete this object of somebody else.
     Occupied(ObjectId),
+    /// The object stays, because this API does not say what would be deleted with it.
+    Unknown(String),
     /// The object is deleted.
     Deleted,
 }
@@ -60,8 +54,11 @@ pub(super) struct Decision {
     pub fate: ObjectFate,
 }
 
+/// Helm leaves the annotation in place when a release takes an object over.
 pub(super) fn is_created_by_file(object: &Value) -> bool {
-    object["metadata"]["annotations"][CREATED.0] == CREATED.1
+    let annotations = &object["metadata"]["annotations"];
+    annotations[CREATED.0] == CREATED.1
+        && (annotations[network::HELM_RELEASE].is_null() || annotations[KEEP.0] == KEEP.1)
 }
 
 impl RemovalOrder {
@@ -94,21 +91,20 @@ impl Cluster {
         let is_network = !order.is_absent
             && !doomed.is_empty()
             && runs_network(&doomed, &network::agents(&self.client).await?);
-        let leaving: BTreeSet<ObjectId> = decisions
+        let objects = decisions
             .iter()
             .filter(is_doomed)
             .map(|it| &it.id)
             .chain(&order.deleted_before)
             .cloned()
             .collect();
+        let leaving = Leaving { objects, release: order.release.as_deref() };
         let mut built_in = BTreeMap::new();
         for decision in decisions.iter_mut().filter(|decision| decision.fate == ObjectFate::Deleted) {
             let Some((_, object)) = &decision.found else { continue };
             let protected = |what: &str| ObjectFate::Protected(what.into());
             decision.fate = if order.is_absent {
-                self.occupant(object, &leaving, order)
-                    .await?
-                    .map_or(ObjectFate::Deleted, ObjectFate::Occupied)
+                self.fate_of_absent(object, &leaving).await?
             } else if is_network {
                 protected("a part of the Pod network")
             } else if holds_data(object) || !self.is_built_in(object, &mut built_in).await? {
@@ -139,52 +135,6 @@ impl Cluster {
         Ok(answer)
     }
 
-    /// An object that would be deleted together with a namespace or a definition, and is not `leaving` anyway.
-    async fn occupant(
-        &self,
-        container: &Value,
-        leaving: &BTreeSet<ObjectId>,
-        order: &RemovalOrder,
-    ) -> Result<Option<ObjectId>, ApiError> {
-        let (id, spec) = (ObjectId::of(container), &container["spec"]);
-        let (versions, namespace, only_kind) = match id.kind.as_str() {
-            "Namespace" => (self.client.served_versions().await?, id.name.as_str(), None),
-            DEFINITION => {
-                let served = spec["versions"]
-                    .as_array()
-                    .into_iter()
-                    .flatten()
-                    .filter(|version| version["served"] == true);
-                let version = served.filter_map(|version| {
-                    Some(format!("{}/{}", spec["group"].as_str()?, version["name"].as_str()?))
-                });
-                (version.take(1).collect(), "", spec["names"]["kind"].as_str())
-            }
-            _ => return Ok(None),
-        };
-        for version in versions {
-            let kinds = self.client.served_kinds(&version).await?;
-            for kind in kinds
-                .iter()
-                .filter(|it| it.is_stored && only_kind.map_or(it.namespaced, |only| it.kind == only))
-            {
-                let stranger = |object: Value| {
-                    let id = ObjectId {
-                        api_version: version.clone(),
-                        kind: kind.kind.clone(),
-                        ..ObjectId::of(&object)
-                    };
-                    (!leaving.contains(&id) && !is_trace(&id, &object["metadata"], order)).then_some(id)
-                };
-                let path = ObjectPath::served_collection(&version, kind, namespace);
-                if let Some(first) = self.client.summarize(&path, None, stranger).await?.into_iter().next() {
-                    return Ok(Some(first));
-                }
-            }
-        }
-        Ok(None)
-    }
-
     /// Deletes one stage of objects after the other, and stops at a stage that is not gone at once.
     pub(super) async fn remove(
         &mut self,
@@ -212,9 +162,9 @@ impl Cluster {
                 return Ok(obstacle);
             }
         }
-        let settled = decisions
-            .iter()
-            .filter(|it| !matches!(it.fate, ObjectFate::Protected(_) | ObjectFate::Occupied(_)));
+        let settled = decisions.iter().filter(|it| {
+            !matches!(it.fate, ObjectFate::Protected(_) | ObjectFate::Occupied(_) | ObjectFate::Unknown(_))
+        });
         let settled: BTreeSet<&ObjectId> = settled.map(|decision| &decision.id).collect();
         Inventory::change(&self.client, |inventory| {
             inventory.entry(entry).objects.retain(|id| !settled.contains(id))
@@ -264,18 +214,6 @@ fn runs_network(objects: &[&Value], agents: &[Value]) -> bool {
                     && (*uid == owner["uid"] || object["spec"]["names"]["kind"] == owner["kind"]))
         })
     })
-}
-
-/// Whether an object only follows from others, or is on its way out.
-fn is_trace(id: &ObjectId, metadata: &Value, order: &RemovalOrder) -> bool {
-    let is_of_release = order
-        .release
-        .as_ref()
-        .is_some_and(|name| metadata["labels"]["owner"] == "helm" && metadata["labels"]["name"] == **name);
-    TRACES.iter().any(|(kind, name)| id.kind == *kind && name.is_none_or(|name| id.name == name))
-        || metadata["ownerReferences"][0].is_object()
-        || metadata["deletionTimestamp"].is_string()
-        || is_of_release
 }
 
 #[cfg(test)]

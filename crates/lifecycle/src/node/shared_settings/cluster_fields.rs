@@ -29,6 +29,8 @@ pub struct ClusterFields {
     pub plugin_version: Option<String>,
     /// The Helm release or the operator that manages that plugin.
     pub plugin_manager: Option<String>,
+    /// The name of that plugin with its variant, such as `calico-vxlan`, if the variant cannot change.
+    pub plugin_choice: Option<String>,
     /// Whether Flannel is prepared for Windows nodes, and so uses their VXLAN port.
     pub serves_windows: bool,
     /// The values last applied from the file, by field. Empty for clusters created by earlier releases.
@@ -49,9 +51,10 @@ pub async fn cluster_fields(context: Context<'_>, network: &str) -> Result<Clust
     let endpoint = document.map(|it| it["controlPlaneEndpoint"].as_str().unwrap_or_default().to_owned());
     let failed = |source| NodeError::Api { context: "cannot look at the Pod network".into(), source };
     let serves_windows = network::serves_windows(&client).await.map_err(failed)?;
-    let mut plugin = None;
+    let (mut plugin, mut plugin_choice) = (None, None);
     if remembered.get(NETWORK).map_or("", String::as_str) != network {
         plugin = network::observe(&client).await.map_err(failed)?.plugin;
+        plugin_choice = network::running_choice(&client).await.map_err(failed)?.map(str::to_owned);
     }
     let (plugin, plugin_version, plugin_manager) =
         plugin.map(|it| (Some(it.title), it.version, it.manager)).unwrap_or_default();
@@ -61,6 +64,7 @@ pub async fn cluster_fields(context: Context<'_>, network: &str) -> Result<Clust
         plugin,
         plugin_version,
         plugin_manager,
+        plugin_choice,
         serves_windows,
         remembered,
     })
