@@ -273,3 +273,19 @@ fn check(trust: &Trust, evidence: &Evidence, name: &str, manifest: &[u8]) -> Res
     }
     Ok(Signed { at })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reference_is_completed_as_runtimes_do() {
+        let cases = [
+            ("nginx", "docker.io/library/nginx:latest"),
+            ("calico/node:v3", "docker.io/calico/node:v3"),
+            ("localhost:5000/a", "localhost:5000/a:latest"),
+            ("quay.io/a/b:v1@sha256:00", "quay.io/a/b@sha256:00"),
+        ];
+        cases.into_iter().for_each(|(image, expected)| assert_eq!(full_reference(image), expected));
+    }
+}

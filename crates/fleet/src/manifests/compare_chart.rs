@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::compare::{Comparison, of_field, of_outcome};
 use super::fault;
-use super::helm::{HelmError, Release};
+use super::helm::{HelmError, Release, is_available};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::drift::Difference;
@@ -82,6 +82,9 @@ impl<'a> Comparison<'a> {
         match rendered {
             Ok(objects) => return Some(objects),
             Err(HelmError::NotRun(reason)) => self.changes.faults.push(fault(&entry.name, reason)),
+            Err(HelmError::Failed(reason)) if !is_available(chart) => {
+                self.changes.faults.push(fault(&entry.name, reason))
+            }
             Err(HelmError::Failed(reason)) => self.doubt(entry, reason, !self.changes.steps.is_empty()),
         }
         None

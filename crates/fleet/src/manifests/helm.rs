@@ -169,6 +169,13 @@ impl<'a> Release<'a> {
     }
 }
 
+/// Whether Helm can load a chart, or download it.
+pub(super) fn is_available(chart: &Chart) -> bool {
+    let mut command = helm(&["show", "chart"]);
+    command.args(&chart.arguments);
+    run(command, None).is_ok()
+}
+
 #[allow(
     clippy::disallowed_methods,
     reason = "Helm needs the user's environment for repositories and registries"

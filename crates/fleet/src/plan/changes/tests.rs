@@ -86,6 +86,26 @@ fn a_network_is_updated_and_never_replaced() {
 }
 
 #[test]
+fn a_running_network_keeps_its_variant_and_its_manager() {
+    let mut seen = cluster();
+    (seen.cluster.plugin, seen.cluster.plugin_version) = (Some("Calico".into()), Some("v3.31.0".into()));
+    seen.cluster.plugin_choice = Some("calico-vxlan".into());
+    check(&file("network: calico-vxlan", ""), &seen, &[]);
+    check(
+        &file("network: calico-vxlan@v3.31.2", ""),
+        &seen,
+        &["set network to \"calico-vxlan@v3.31.2\" (it is \"v3.31.0\")"],
+    );
+    check(&file("network: calico", ""), &seen, &["network stays calico-vxlan (the file has calico)"]);
+    seen.cluster.plugin_manager = Some("the Helm release calico".into());
+    check(
+        &file("network: calico-vxlan@v3.31.2", ""),
+        &seen,
+        &["network stays Calico (the file has calico-vxlan@v3.31.2): it belongs to the Helm"],
+    );
+}
+
+#[test]
 fn nodes_follow_another_load_balancer_only_if_the_file_has_changed() {
     const SWITCH: &str = "reach the API servers at the endpoint of the file";
     let mut seen = cluster();

@@ -129,6 +129,24 @@ mod tests {
     }
 
     #[test]
+    fn an_inventory_of_version_1_opens() {
+        let inventory =
+            parse(include_str!("../../../../../tests/stored/v1/manifests/inventory.json")).unwrap();
+        assert_eq!(
+            inventory.find("metrics-server").unwrap().release.as_ref().unwrap().namespace,
+            "kube-system"
+        );
+        let addresses = inventory.find("addresses").unwrap();
+        assert!(
+            addresses.is_finished
+                && addresses
+                    .objects
+                    .iter()
+                    .any(|id| id.to_string() == "IPAddressPool metallb-system/services")
+        );
+    }
+
+    #[test]
     fn a_damaged_or_later_inventory_is_not_an_empty_one() {
         assert!(parse("").is_err() && parse(r#"{"version": 2, "entries": []}"#).is_err());
     }

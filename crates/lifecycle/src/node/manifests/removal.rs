@@ -123,7 +123,12 @@ impl Cluster {
         known: &mut BTreeMap<String, bool>,
     ) -> Result<bool, ApiError> {
         let api_version = object["apiVersion"].as_str().unwrap_or_default();
-        let Some((group, version)) = api_version.split_once('/') else { return Ok(true) };
+        // The group of APIServices has none itself.
+        let Some((group, version)) =
+            api_version.split_once('/').filter(|(group, _)| *group != "apiregistration.k8s.io")
+        else {
+            return Ok(true);
+        };
         if let Some(answer) = known.get(api_version) {
             return Ok(*answer);
         }
