@@ -70,7 +70,7 @@ fn traffic_in_words(Traffic { from, reached, blocked, untested }: &Traffic) -> S
     let parts = [("reaches", reached), ("does not reach", blocked), ("has not tested", untested)];
     let in_words = |(verb, nodes): &(&str, &Vec<String>)| match nodes.len() {
         0 => None,
-        ..=NODES_NAMED => Some(format!("{verb} {}", nodes.join(", "))),
+        1..=NODES_NAMED => Some(format!("{verb} {}", nodes.join(", "))),
         count => Some(format!("{verb} {count} nodes")),
     };
     let parts: Vec<String> = parts.iter().filter_map(in_words).collect();

@@ -91,9 +91,9 @@ fn lists_that_the_api_server_refuses_are_not_seen() {
 
     let (api, case) = (Api::start(|_| status(403, "Forbidden")), healthy());
     let failed = FailedObservations::default();
-    Testbed::new(FakeHost::ready()).run(async |_| {
+    Testbed::new(FakeHost::ready()).run(async |context| {
         let client = Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
-        Objects::gather(&client, &case.status, Some("a"), &failed).await;
+        Objects::gather(context.host, &client, &case.status, Some("a"), &failed).await;
     });
     let verdict = unseen::verdict(&failed.lines());
     for subject in
