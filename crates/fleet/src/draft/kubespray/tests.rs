@@ -276,7 +276,7 @@ fn variables_go_where_kubeadm_has_their_settings() {
         ("10.9.0.1".parse().ok(), 2)
     );
     assert_eq!(
-        notes.split_once('\n').unwrap_or_default().1,
+        notes,
         "group_vars/all.yml:11:1: EventRateLimit is left out of kube_apiserver_enable_admission_plugins, because it needs a file with its limits"
     );
 }
