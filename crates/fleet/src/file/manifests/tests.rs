@@ -9,11 +9,11 @@ const MAP: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}";
 /// Reads a cluster file with these entries, beside these files. Every URL has [`MAP`].
 fn read(entries: &str, files: &[(&str, &str)]) -> Result<Vec<ManifestEntry>, String> {
     let mut machine = FakeHost::ready();
-    files.iter().for_each(|(name, text)| _ = machine.file(&format!("/work/{name}"), *text));
+    files.iter().for_each(|(name, text)| _ = machine.file(&format!("/home/{name}"), *text));
     let text = format!(
         "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: v1.37.0\nhosts: [{{name: cp1, role: control-plane}}]\nmanifests: [{entries}]"
     );
-    let path = Path::new("/work/cluster.yaml");
+    let path = Path::new("/home/cluster.yaml");
     let messages = |error: FleetError| {
         error.faults().into_iter().map(|fault| fault.message).collect::<Vec<_>>().join("\n")
     };
