@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use lifecycle::node::manifests::{
-    DEFINITION, ManifestRequest, ObjectComparison, ObjectFate, ObjectId, Objects, ReleaseState, RemovalOrder,
-    changed_fields,
+    DEFINITION, ManifestRequest, ObjectComparison, ObjectFate, ObjectId, ObjectOutcome, Objects,
+    ReleaseState, RemovalOrder, changed_fields,
 };
 use serde_json::Value;
 
@@ -15,6 +15,7 @@ use crate::FleetError;
 use crate::connection::Connection;
 use crate::drift::Difference;
 use crate::file::{Chart, ManifestEntry};
+use crate::plan::Note;
 
 impl<'a> Comparison<'a> {
     /// What deploying a chart changes; `None` if there is nothing to do.
@@ -42,7 +43,8 @@ impl<'a> Comparison<'a> {
             // Charts may render random values, so unchanged inputs are not rendered again.
             if let Some(ids) = recorded.as_ref().filter(|_| state.is_deployed_from(chart.inputs.expose())) {
                 self.claim(entry, ids.iter().cloned(), &present);
-                return Ok(Some(edits(member, namespace, present)?).filter(|all| !all.is_empty()));
+                let edits = edits(member, release, present, &mut self.changes.notes)?;
+                return Ok(Some(edits).filter(|all| !all.is_empty()));
             }
         }
         let is_drift = state.as_ref().is_some_and(ReleaseState::is_changed_by_others);
@@ -92,13 +94,28 @@ impl<'a> Comparison<'a> {
 }
 
 /// What others have changed or deleted in the objects of a release. A finished Job may delete itself.
-fn edits(member: &Connection, namespace: &str, mut all: Vec<Value>) -> Result<Vec<Difference>, FleetError> {
+fn edits(
+    member: &Connection,
+    release: Release<'_>,
+    mut all: Vec<Value>,
+    notes: &mut Vec<Note>,
+) -> Result<Vec<Difference>, FleetError> {
     all.retain(|object| object["kind"] != "Job");
     let compared: Vec<ObjectComparison> = member.manifests(ManifestRequest::Compare(Objects {
         all,
-        namespace: namespace.into(),
+        namespace: release.namespace.into(),
         is_of_release: true,
     }))?;
+    for ObjectComparison { id, outcome } in &compared {
+        if let ObjectOutcome::Refused { reason, .. } = outcome {
+            notes.push(Note {
+                host: None,
+                field: format!("manifests.{}", release.name),
+                message: format!("is not compared in {id}: {reason}"),
+                help: "check that object yourself".into(),
+            });
+        }
+    }
     let differences =
         compared.into_iter().flat_map(|ObjectComparison { id, outcome }| of_outcome(&id, outcome));
     Ok(differences.map(|difference| Difference { is_drift: true, ..difference }).collect())
