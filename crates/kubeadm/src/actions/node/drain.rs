@@ -3,17 +3,17 @@
 //! Pods are evicted, not deleted, so PodDisruptionBudgets are respected. This also works with the kubelet's credentials:
 //! the API server lets a node cordon itself and evict its own Pods. Corresponds to `kubectl drain` and `kubectl uncordon`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::Reporter;
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 use crate::context::event::node::NodeNotice;
+use crate::{Event, Reporter};
 
 /// The annotation that says that Kubewright cordoned a node, and why. Kubewright uncordons only such nodes.
 const CLOSED_FOR: &str = "kubewright.dev/closed-for";
@@ -89,11 +89,13 @@ pub async fn perform(client: &Client, wanted: &Drain, reporter: &dyn Reporter) -
     let deadline = Deadline::after(wanted.limit).told_to(&reporter);
     let client = &client.until(deadline);
     let mut poll = Poll::patient();
-    let mut told = BTreeMap::new();
+    let (mut told, mut targets) = (BTreeMap::new(), Targets::default());
     loop {
         let mut left = BTreeMap::new();
         let pods = pods_of(client, &wanted.node, deadline).await?;
-        for pod in pods.iter().filter(|pod| fate(pod, wanted.losses) == Fate::Goes) {
+        let (going, returned) =
+            targets.choose(pods.iter().filter(|pod| fate(pod, wanted.losses) == Fate::Goes));
+        for pod in going {
             let name = name_of(pod);
             let reason = if is_ending(pod) { None } else { evict(client, pod).await? };
             let notice = match &reason {
@@ -106,11 +108,39 @@ pub async fn perform(client: &Client, wanted: &Drain, reporter: &dyn Reporter) -
             left.insert(name, reason);
         }
         if left.is_empty() {
+            for pod in returned {
+                let message =
+                    format!("{} has come back although the node is cordoned, so it stays", name_of(pod));
+                reporter.event(&Event::warning(message));
+            }
             return Ok(());
         }
         if !poll.pause(deadline).await {
             return Err(stuck(wanted, &left));
         }
+    }
+}
+
+/// The Pods that a drain has begun to evict, and their controllers, by UID.
+#[derive(Default)]
+struct Targets {
+    pods: BTreeSet<String>,
+    controllers: BTreeSet<String>,
+}
+
+impl Targets {
+    /// Splits Pods into those to evict, and those that have replaced an evicted one. These tolerate the cordon, and would come back
+    /// after every eviction.
+    fn choose<'p>(&mut self, pods: impl Iterator<Item = &'p Value>) -> (Vec<&'p Value>, Vec<&'p Value>) {
+        let of_pod = |pod: &Value| pod["metadata"]["uid"].to_string();
+        let of_controller = |pod: &Value| controller(pod).map(|owner| owner["uid"].to_string());
+        let (going, returned): (Vec<_>, Vec<_>) = pods.partition(|pod| {
+            self.pods.contains(&of_pod(pod))
+                || of_controller(pod).is_none_or(|uid| !self.controllers.contains(&uid))
+        });
+        self.pods.extend(going.iter().map(|pod| of_pod(pod)));
+        self.controllers.extend(going.iter().filter_map(|pod| of_controller(pod)));
+        (going, returned)
     }
 }
 
@@ -286,10 +316,13 @@ fn is_ending(pod: &Value) -> bool {
     pod.pointer("/metadata/deletionTimestamp").is_some()
 }
 
+fn controller(pod: &Value) -> Option<&Value> {
+    pod["metadata"]["ownerReferences"].as_array()?.iter().find(|owner| owner["controller"] == true)
+}
+
 fn fate(pod: &Value, losses: Losses) -> Fate {
     let is_mirror = pod.pointer("/metadata/annotations").is_some_and(|all| all.get(MIRROR).is_some());
-    let owners = pod.pointer("/metadata/ownerReferences").and_then(Value::as_array);
-    let controller = owners.into_iter().flatten().find(|owner| owner["controller"] == true);
+    let controller = controller(pod);
     if is_mirror || controller.is_some_and(|owner| owner["kind"] == "DaemonSet") {
         return Fate::Stays;
     }
@@ -319,6 +352,19 @@ mod tests {
     use crate::testbed::Testbed;
     use crate::testbed::api::Api;
     use crate::testbed::fake_host::FakeHost;
+
+    #[test]
+    fn a_pod_that_replaces_an_evicted_one_is_not_evicted_again() {
+        let pod = |uid: &str, owner: &str| json!({ "metadata": { "uid": uid, "ownerReferences": [{ "uid": owner, "controller": true }] } });
+        let [first, sibling, replacement, late] =
+            [pod("1", "a"), pod("2", "a"), pod("3", "a"), pod("4", "b")];
+        let mut targets = Targets::default();
+        assert_eq!(targets.choose([&first, &sibling].into_iter()), (vec![&first, &sibling], vec![]));
+        assert_eq!(
+            targets.choose([&sibling, &replacement, &late].into_iter()),
+            (vec![&sibling, &late], vec![&replacement])
+        );
+    }
 
     #[test]
     fn only_pods_that_can_run_elsewhere_go_without_a_question() {
