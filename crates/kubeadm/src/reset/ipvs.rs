@@ -7,8 +7,9 @@ use std::ops::RangeInclusive;
 
 use host::action::Action;
 use host::packet_filter::PacketFilter;
-use host::service::Query;
-use host::{Diagnostic, Host, HostError};
+use host::{Diagnostic, Host};
+
+use super::rules::change;
 
 const DEVICE: &str = "kube-ipvs0";
 /// The name prefix of kube-proxy's IP sets.
@@ -32,17 +33,6 @@ pub(super) fn remove(host: &dyn Host) -> Vec<String> {
     ];
     let failed = outcomes.into_iter().filter_map(|(what, outcome)| Some((what, outcome.err()?)));
     failed.map(|(what, e)| format!("{what}: {}", Diagnostic::of(&e).one_line())).collect()
-}
-
-/// Lists the state of a filter, and applies the changes that `changes` derives from it.
-pub(super) fn change(
-    host: &dyn Host,
-    filter: PacketFilter,
-    changes: impl FnOnce(&str) -> String,
-) -> Result<(), HostError> {
-    let listed = host.query(Query::Rules(filter))?.require_success(&filter.list())?;
-    let changes = changes(&listed.stdout);
-    if changes.is_empty() { Ok(()) } else { host.act(Action::ChangeRules(filter, &changes)) }
 }
 
 /// The input for `ipvsadm --restore` that removes the virtual servers of Services, given the output of `ipvsadm --save`.

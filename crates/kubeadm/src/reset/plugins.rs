@@ -93,7 +93,7 @@ impl Remains {
         }
         rules::remove_chains(host, self.prefixes)?;
         if host.find_program("ipset").is_some() {
-            ipvs::change(host, PacketFilter::IpSets, |listed| ipvs::without_sets(listed, self.prefixes))?;
+            rules::change(host, PacketFilter::IpSets, |listed| ipvs::without_sets(listed, self.prefixes))?;
         }
         // These show a repeated run that something is left, so they go last.
         interfaces.iter().try_for_each(|name| host.act(Action::RemoveInterface(name)))?;

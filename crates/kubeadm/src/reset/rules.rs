@@ -19,35 +19,42 @@ const TABLE: &str = "kube-proxy";
 
 /// Removes these rules and keeps all others. Returns a message for each failure.
 pub fn remove(host: &dyn Host) -> Vec<String> {
-    let mut failures = Vec::new();
-    for filter in PacketFilter::RULES {
-        // If the tool is not installed, it has created no rules.
-        let Ok(listed) = host.query(Query::Rules(filter)) else { continue };
-        let changes = match filter {
-            PacketFilter::Nftables => without_table(&listed.stdout),
-            _ => without_chains(&listed.stdout, &[CHAINS]),
-        };
-        if !changes.is_empty()
-            && let Err(e) = host.act(Action::ChangeRules(filter, &changes))
-        {
-            failures.push(Diagnostic::of(&e).one_line());
-        }
-    }
-    failures
+    let remove = |filter| match filter {
+        PacketFilter::Nftables => change(host, filter, without_table),
+        _ => change(host, filter, |listed| without_chains(listed, &[CHAINS])),
+    };
+    let failures = PacketFilter::RULES.into_iter().filter_map(|filter| remove(filter).err());
+    failures.map(|error| Diagnostic::of(&error).one_line()).collect()
 }
 
 /// Removes the iptables chains whose names have these prefixes.
 pub(super) fn remove_chains(host: &dyn Host, prefixes: &[&str]) -> Result<(), HostError> {
-    for filter in PacketFilter::RULES.into_iter().filter(|filter| *filter != PacketFilter::Nftables) {
-        let changes = host
-            .query(Query::Rules(filter))
-            .map(|listed| without_chains(&listed.stdout, prefixes))
-            .unwrap_or_default();
-        if !changes.is_empty() {
-            host.act(Action::ChangeRules(filter, &changes))?;
+    let mut filters = PacketFilter::RULES.into_iter().filter(|filter| *filter != PacketFilter::Nftables);
+    filters.try_for_each(|filter| change(host, filter, |listed| without_chains(listed, prefixes)))
+}
+
+/// Lists the state of a filter, and applies the changes that `changes` derives from it.
+pub(super) fn change(
+    host: &dyn Host,
+    filter: PacketFilter,
+    changes: impl FnOnce(&str) -> String,
+) -> Result<(), HostError> {
+    let listed = host.query(Query::Rules(filter)).and_then(|listed| listed.require_success(&filter.list()));
+    let changes = match listed {
+        Err(error) if means_no_rules(filter, &error) => return Ok(()),
+        listed => changes(&listed?.stdout),
+    };
+    if changes.is_empty() { Ok(()) } else { host.act(Action::ChangeRules(filter, &changes)) }
+}
+
+/// A tool that is not installed has created no rules. The kernel may lack IPv6 and every back end but the default one.
+fn means_no_rules(filter: PacketFilter, error: &HostError) -> bool {
+    PacketFilter::RULES.contains(&filter)
+        && match error {
+            HostError::NoProgram { .. } => true,
+            HostError::Failed { .. } => filter != PacketFilter::Iptables,
+            _ => false,
         }
-    }
-    Ok(())
 }
 
 /// The input for `iptables-restore --noflush` that removes the chains and all jumps to them, given the output of
@@ -122,6 +129,16 @@ mod tests {
         let listed = format!("*nat\n:CNI-1 - [0:0]\n:CNI-2 - [0:0]\n{own}{other}COMMIT\n");
         let expected = "*nat\n:CNI-1 - [0:0]\n-D POSTROUTING -s 10.244.0.3/32 -j CNI-1\n-X CNI-1\nCOMMIT\n";
         assert_eq!(without_chains(&listed, &[CHAINS]), expected);
+    }
+
+    #[test]
+    fn rules_that_cannot_be_listed_are_not_taken_for_absent() {
+        let failed =
+            HostError::Failed { command: String::new(), status: String::new(), stderr: String::new() };
+        let timed_out = HostError::TimedOut { command: String::new(), seconds: 1 };
+        assert!(means_no_rules(PacketFilter::Ip6tablesLegacy, &failed));
+        assert!(!means_no_rules(PacketFilter::Iptables, &failed));
+        assert!(!means_no_rules(PacketFilter::Nftables, &timed_out));
     }
 
     #[test]
