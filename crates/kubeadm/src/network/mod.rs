@@ -89,9 +89,10 @@ pub async fn status(
         let installed = windows::Installed::observe(&client, namespace).await?;
         for_windows.extend(installed.all().map(agent::Agent::of_windows).map(status::plugin));
     }
-    let (mut traffic, mut poll) = (Traffic::observe(context.host, &client).await?, Poll::patient());
+    let network = if cfg!(target_os = "macos") { None } else { Some(context.host.network()?) };
+    let (mut traffic, mut poll) = (Traffic::observe(network.as_ref(), &client).await?, Poll::patient());
     while !traffic.blocked.is_empty() && !patience.is_zero() && poll.pause(deadline).await {
-        traffic = Traffic::observe(context.host, &client).await?;
+        traffic = Traffic::observe(network.as_ref(), &client).await?;
     }
     Ok(NetworkReport { status: found, range, for_windows, traffic })
 }

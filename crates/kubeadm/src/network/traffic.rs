@@ -10,7 +10,7 @@ use std::time::Duration;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use cluster::ports::KUBELET_PORT;
 use futures_util::future::{join_all, select_ok};
-use host::Observe;
+use host::facts::NetworkFacts;
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -50,9 +50,9 @@ struct Peer {
 }
 
 impl Traffic {
-    /// Tries the ready nodes of a cluster.
-    pub async fn observe(host: &dyn Observe, client: &Client) -> Result<Self, ApiError> {
-        let own = host.network().map(|network| own_addresses(&network)).unwrap_or_default();
+    /// Tries the ready nodes of a cluster, if `network`, which is that of this machine, is known and has a node's address.
+    pub async fn observe(network: Option<&NetworkFacts>, client: &Client) -> Result<Self, ApiError> {
+        let own = network.map(own_addresses).unwrap_or_default();
         let peers = client
             .summarize(&ObjectPath::collection("v1", "Node", "")?, None, |node| Peer::of(&node))
             .await?;

@@ -139,7 +139,11 @@ impl Objects {
             },
             open_requests(client),
             async {
-                if nodes.len() > 1 { Traffic::observe(host, client).await } else { Ok(Traffic::default()) }
+                if nodes.len() < 2 {
+                    return Ok(Traffic::default());
+                }
+                let network = failed.unless_failed("the addresses of this machine", host.network());
+                Traffic::observe(network.as_ref(), client).await
             },
             unreachable(if status.has_control_plane { nodes } else { &[] }),
             async {
