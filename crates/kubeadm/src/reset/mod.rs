@@ -96,7 +96,12 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     }
     let facts = facts::observe(context, request, &config, cluster.as_ref(), recorded.as_ref())?;
     let mut plan = plan_reset(&config, &facts, &|phase| selection.includes(phase));
-    let before = recorded.and_then(|fold| fold.before);
+    let has_run =
+        !request.only_recorded && recorded.as_ref().is_some_and(|fold| fold.state == RunState::Finished);
+    let mut before = recorded.and_then(|fold| fold.before);
+    if let Some(before) = before.as_mut().filter(|_| has_run) {
+        restore::forget_restored(before, &facts.certificates_directory);
+    }
     if request.only_recorded
         && let Some(before) = &before
     {

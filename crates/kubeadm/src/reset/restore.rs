@@ -8,7 +8,9 @@ use host::service::ServiceAction;
 use host::{FileKind, Host, HostError, KeepTop, is_temporary};
 
 use super::unmount;
+use crate::actions::etcd::member_host::DATA;
 use crate::observed::before::{CNI_STATE, is_noted_inside};
+use crate::observed::restored;
 use crate::plan::Before;
 
 /// Removes the entries of a directory that match `names` and did not exist before, except `spared`. A name may begin with `*`.
@@ -45,6 +47,16 @@ pub(super) fn clear(
         outcome = outcome.and(done);
     }
     outcome
+}
+
+/// Lets the keys and the data that a restore has brought count as made by `init`. They are the cluster's, and would stop the next `init`.
+pub(super) fn forget_restored(before: &mut Before, certificates: &Path) {
+    if existed(Path::new(restored::CONFIGURATION), before) {
+        let is_restored = |path: &Path| {
+            (path.starts_with(certificates) && path != certificates) || path.iter().any(|name| name == DATA)
+        };
+        before.existing.retain(|path, _| !is_restored(Path::new(path)));
+    }
 }
 
 pub(super) fn existed(path: &Path, before: &Before) -> bool {
@@ -224,5 +236,18 @@ mod tests {
         check("state", "*_state", false);
         check("pods", "pods", true);
         check("pods-api", "pods", false);
+    }
+
+    #[test]
+    fn only_what_a_restore_has_brought_is_not_the_users() {
+        let left = |first: &str| {
+            let existing =
+                [first, "/etc/kubernetes/pki/ca.key", "/var/lib/etcd/member", "/var/lib/etcd/mine"]
+                    .map(|path| (path.into(), 0o600));
+            let mut before = Before { existing: existing.into(), ..Before::default() };
+            forget_restored(&mut before, Path::new("/etc/kubernetes/pki"));
+            before.existing.len()
+        };
+        assert_eq!([left(restored::CONFIGURATION), left("/etc/kubernetes/mine")], [2, 4]);
     }
 }
