@@ -95,6 +95,10 @@ pub enum Difference {
     /// - kubewright: refuses them
     /// - why: a misspelled setting would be lost
     RefusesUnknownFields,
+    /// - kubeadm: `join` and `upgrade` warn if the cluster has no settings of kube-proxy
+    /// - kubewright: they do not warn
+    /// - why: some Pod networks replace kube-proxy
+    AcceptsNoKubeProxy,
     /// - kubeadm: `config validate` checks each document
     /// - kubewright: it also makes the checks of `init` and `join` that need no host
     /// - why: a valid file should work

@@ -11,9 +11,9 @@ pub(crate) mod told;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cluster::api::Warning;
 use cluster::api::proxies::ProxyEnvironment;
 use cluster::api::version::KubernetesVersion;
+use cluster::api::{Warning, WarningCode};
 use cluster::kube::{FetchError, fetch_at_most, fetch_text};
 use cluster::release::Release;
 use host::Host;
@@ -134,7 +134,13 @@ impl Context<'_> {
 
     /// Reports warnings, in order.
     pub(crate) fn warn(&self, warnings: impl IntoIterator<Item = Warning>) {
-        warnings.into_iter().for_each(|warning| self.tell(warning.into()));
+        let is_ordinary = |warning: &Warning| {
+            warning.code == WarningCode::NoComponentConfig && self.does(Difference::AcceptsNoKubeProxy)
+        };
+        warnings
+            .into_iter()
+            .filter(|warning| !is_ordinary(warning))
+            .for_each(|warning| self.tell(warning.into()));
     }
 
     /// Reports an event.

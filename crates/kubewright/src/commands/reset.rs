@@ -88,7 +88,7 @@ fn closing_words(report: &ResetReport) -> String {
         format!("\nThe cluster still has a Node for this host. To delete it: kubectl delete node {node}\n")
     });
     format!(
-        "{}\nThe configuration of network plugins (/etc/cni/net.d) and users' own kubeconfig files were not changed.\n",
+        "{}\nUsers' own kubeconfig files, and what is left in /etc/cni/net.d, were not changed.\n",
         node.unwrap_or_default()
     )
 }

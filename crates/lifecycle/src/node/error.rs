@@ -217,7 +217,7 @@ impl Explain for NodeError {
                 format!("convert it to the current format: containerd config migrate >new.toml; mv new.toml {path}")
             }
             Self::Alive { .. } => {
-                "run kubewright reset on that node; if its machine was just switched off for good, wait a minute \
+                "run kubewright reset on that node; if it was just reset, or switched off for good, wait a minute \
                  until the cluster notices, then run the command again"
                     .into()
             }

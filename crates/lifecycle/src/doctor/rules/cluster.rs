@@ -186,7 +186,7 @@ fn pods(look: &Look<'_>) -> Vec<Fault> {
         !is_other && !pod.is_over && age(pod.created, look.now) > PENDING_GRACE_PERIOD
     });
     let fault = |SystemPod { name, node, trouble, .. }: &SystemPod| {
-        let message = format!("Pod {name} in kube-system does not run");
+        let message = format!("Pod {name} in kube-system is not ready");
         let fault = Fault::effect(Part::Pods, Code("doctor.pod-failing"), message).seen(trouble.as_ref()?);
         let fault = fault.inspect(
             "see why",

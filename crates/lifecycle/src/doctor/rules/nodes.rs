@@ -201,7 +201,7 @@ fn unreachable(look: &Look<'_>) -> Vec<Fault> {
             "the kubelet of node {name} cannot be reached at {address}, so `kubectl logs` fails there"
         );
         Fault::effect(Part::Node, Code("doctor.node-unreachable"), message).on(name).decide(format!(
-            "let the firewall pass port 10250; or, if others do not reach this address, add --node-ip=ADDRESS to KUBELET_EXTRA_ARGS \
+            "if that node was just reset or switched off, wait a minute. Otherwise let the firewall pass port 10250; or, if others do not reach this address, add --node-ip=ADDRESS to KUBELET_EXTRA_ARGS \
              on that node{}",
             node_ip_on_windows(look, &[name.as_str()])
         ))
