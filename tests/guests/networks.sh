@@ -1,10 +1,12 @@
 # Functions for the scenarios of add-ons and Pod networks, on the operator's machine. The prelude reads them.
 
-# repack BUNDLE VERSION: adds the images of all add-ons in /srv to a bundle, and Cilium's manifest for test machines.
+# repack BUNDLE VERSION: adds the images of all add-ons in /srv to a bundle, and the manifests of Pod networks.
 repack() {
     mkdir unpacked; tar -xf "$1" -C unpacked; rm "$1"
     for images in /srv/*/images; do cp "$images"/* unpacked/images; done
-    [ ! -e /srv/cilium ] || install -Dm644 /srv/cilium/cilium.yaml -t unpacked/root/opt/kubewright/networks
+    for network in calico cilium; do
+        [ ! -e /srv/$network ] || install -Dm644 /srv/$network/$network.yaml -t unpacked/root/opt/kubewright/networks
+    done
     kubewright bundle create --source dir:unpacked --kubernetes-version "$2" --output "$1"
     install unpacked/root/usr/bin/kubectl /usr/bin; rm -r unpacked
 }

@@ -69,8 +69,7 @@ impl Scenario {
     }
 
     fn read(path: &Path) -> Result<Self, Error> {
-        let text =
-            std::fs::read_to_string(path).map_err(|source| Error::File { path: path.into(), source })?;
+        let text = read(path)?.lines().map(with_shared_steps).collect::<Result<Vec<_>, _>>()?.join("\n");
         let malformed = |found| Error::Scenario { fact: format!("{} is a scenario", path.display()), found };
         let head: Vec<&str> = text.lines().take_while(|line| !line.starts_with("= ")).collect();
         let needs = toml::from_str(&head.join("\n")).map_err(|error| malformed(error.to_string()))?;
@@ -81,6 +80,16 @@ impl Scenario {
         }
         Ok(Self { name: path.file_stem().unwrap_or_default().to_string_lossy().into(), needs, claims })
     }
+}
+
+fn read(path: &Path) -> Result<String, Error> {
+    std::fs::read_to_string(path).map_err(|source| Error::File { path: path.into(), source })
+}
+
+/// Replaces a line `+ NAME` by the text of `shared/NAME.txt`.
+fn with_shared_steps(line: &str) -> Result<String, Error> {
+    let Some(name) = line.strip_prefix("+ ") else { return Ok(line.into()) };
+    read(&Path::new(DIRECTORY).join("shared").join(name).with_extension("txt"))
 }
 
 /// Returns `None` if the line is malformed.
