@@ -274,6 +274,7 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         Question::Member(order) => {
             serde_json::to_value(survivor::carry_out(context, order).await.map_err(|e| refuse(&e))?)
         }
+        Question::Move(order) => Ok(order.carry_out(context).await.map_err(|e| refuse(&e))?),
         Question::RecordRestore(record) => {
             serde_json::to_value(record.save(context).map_err(|e| refuse(&e))?)
         }

@@ -20,6 +20,7 @@ mod kube_proxy;
 mod lines;
 pub mod maintenance;
 pub mod manifests;
+pub mod moves;
 mod parallel;
 pub mod patches;
 pub mod plan;

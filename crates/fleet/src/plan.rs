@@ -163,11 +163,11 @@ pub struct Basis {
 }
 
 impl Basis {
-    fn of(name: &str, facts: &HostFacts) -> Self {
+    pub(crate) fn of(name: &str, facts: &HostFacts) -> Self {
         let mut lasting =
             HostFacts { clock: 0, under_way: None, reaches: None, proxy: None, ..facts.clone() };
         // Saved plans of 0.3.0 lack these facts. If they matter, the steps change with them.
-        (lasting.containerd, lasting.has_packages) = (None, false);
+        (lasting.containerd, lasting.has_packages, lasting.addresses) = Default::default();
         // Network interfaces come and go with Pods.
         lasting.identity.retain(|one| !one.starts_with(INTERFACE));
         let digest = Sha256::digest(serde_json::to_vec(&lasting).unwrap_or_default());
@@ -370,7 +370,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
 }
 
 /// Finds hosts that share an identity, as cloned machines do. A cluster would take them for one machine.
-fn twins(facts: &BTreeMap<String, (HostFacts, i64)>) -> Vec<Fault> {
+pub(crate) fn twins(facts: &BTreeMap<String, (HostFacts, i64)>) -> Vec<Fault> {
     let mut holders: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (name, (found, _)) in facts {
         found.identity.iter().for_each(|value| holders.entry(value).or_default().push(name));

@@ -17,6 +17,7 @@ use lifecycle::node::manifests::ManifestRequest;
 use lifecycle::node::own_settings::{Arguments, BundleContents, OwnSettings, Received};
 use lifecycle::node::patch;
 use lifecycle::node::reach::{Port, Target};
+use lifecycle::node::readdress::MoveOrder;
 use lifecycle::node::shared_settings::KubeProxyRequest;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -175,6 +176,8 @@ pub enum Question {
     Survivor,
     /// Stops or starts the host's etcd member and its control plane. The answer is the directory to which data was moved.
     Member(MemberOrder),
+    /// Does one part of a change of addresses.
+    Move(MoveOrder),
     /// Stores the record of a `cluster restore`.
     RecordRestore(RestoreRecord),
     /// Ends the record of a `cluster restore`, if the host has one.
@@ -296,6 +299,7 @@ impl fmt::Display for Question {
             Self::TryFiles { .. } => "trying the files for the API server",
             Self::PlaceFiles(_) | Self::LinkFiles => "storing the files for the API server",
             Self::BackupFiles(_) => "storing the key of the backups",
+            Self::Move(_) => "changing addresses",
             Self::Survivor => "looking at its etcd member",
             Self::Member(_) => "stopping or starting its control plane",
             Self::RecordRestore(_) | Self::EndRestore { .. } => "recording how far the restore is",

@@ -48,6 +48,8 @@ impl fmt::Display for Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Action {
+    /// Gives the node its address from the file, and lets it follow the others that move. No other step is planned with it.
+    Readdress,
     /// Installs programs and images from the bundle.
     Prepare,
     /// Installs Kubernetes and containerd from packages.
@@ -196,6 +198,7 @@ impl Action {
     /// Returns the name that is used in JSON output.
     pub fn name(self) -> &'static str {
         match self {
+            Self::Readdress => "readdress",
             Self::Prepare => "prepare",
             Self::InstallPackages => "install-packages",
             Self::InstallRuntime => "install-runtime",
@@ -251,6 +254,7 @@ impl Action {
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            Self::Readdress => "use the new addresses",
             Self::Prepare => "install Kubernetes from the bundle",
             Self::LoadImages => "load the images of the next version",
             Self::InstallPackages => "install Kubernetes from packages",

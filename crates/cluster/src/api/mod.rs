@@ -7,6 +7,7 @@
 //!
 //! Nothing here performs I/O. Corresponds to upstream `cmd/kubeadm/app/apis` and `app/util/config`.
 
+pub mod address_moves;
 pub mod advertise;
 pub mod api_version;
 pub mod component;

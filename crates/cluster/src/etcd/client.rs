@@ -15,7 +15,7 @@ use tonic_prost::ProstCodec;
 
 use super::messages::{
     MemberAddRequest, MemberAddResponse, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest,
-    Members, Status,
+    MemberUpdateRequest, Members, Status,
 };
 use super::{EtcdError, Member, connection};
 use crate::tls;
@@ -24,6 +24,7 @@ const MEMBER_LIST: &str = "/etcdserverpb.Cluster/MemberList";
 const MEMBER_ADD: &str = "/etcdserverpb.Cluster/MemberAdd";
 const MEMBER_PROMOTE: &str = "/etcdserverpb.Cluster/MemberPromote";
 const MEMBER_REMOVE: &str = "/etcdserverpb.Cluster/MemberRemove";
+const MEMBER_UPDATE: &str = "/etcdserverpb.Cluster/MemberUpdate";
 
 /// Error messages from etcd's `api/v3rpc/rpctypes/error.go`. etcd's own client also matches errors by their text.
 const UNHEALTHY_CLUSTER: &str = "etcdserver: unhealthy cluster";
@@ -90,6 +91,13 @@ impl Client {
     pub async fn promote(&self, id: u64) -> Result<(), EtcdError> {
         let _mutation = Mutation::begin("call", "etcd promote");
         self.call_any::<_, Members>(MEMBER_PROMOTE, MemberPromoteRequest { id }).await.map(drop)
+    }
+
+    /// Changes the URL at which the others reach a member.
+    pub async fn update_peer_url(&self, id: u64, peer_url: &str) -> Result<(), EtcdError> {
+        let _mutation = Mutation::begin("call", format_args!("etcd update {peer_url}"));
+        let request = MemberUpdateRequest { id, peer_urls: vec![peer_url.to_owned()] };
+        self.call_any::<_, Members>(MEMBER_UPDATE, request).await.map(drop)
     }
 
     /// Removes a member and returns those that remain.

@@ -57,7 +57,15 @@ pub(super) struct MemberRemoveRequest {
     pub id: u64,
 }
 
-/// The response to removing, promoting or listing members.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(super) struct MemberUpdateRequest {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(string, repeated, tag = "2")]
+    pub peer_urls: Vec<String>,
+}
+
+/// The response to removing, updating, promoting or listing members.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(super) struct Members {
     #[prost(message, repeated, tag = "2")]

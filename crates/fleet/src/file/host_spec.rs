@@ -34,7 +34,7 @@ described! {
         #[serde(default)]
         pub ssh: Ssh,
         /// Address at which the other nodes reach this one, if it has several.
-        #[changes(Fixed, "Let the host leave with `state: absent`, then add it with the new address.")]
+        #[changes(Rolling, "The node moves to it, before all other changes. The host must have the address.")]
         #[serde(default)]
         pub internal_address: Option<IpAddr>,
         /// The failure domain of the host, such as a room or a power supply. Becomes the label

@@ -106,8 +106,7 @@ impl<'a> View<'a> {
                     return Err("it runs a kubelet or etcd that others have set up; correct its address, or stop them there"
                         .into());
                 }
-                let namesake =
-                    self.named(host).filter(|node| node.is_ready && self.is_elsewhere(node, found));
+                let namesake = self.named(host).filter(|node| node.is_ready && node.is_elsewhere(found));
                 if namesake.is_some() {
                     return Err(
                         "the cluster has a node of this name on another machine; choose another name".into(),
@@ -167,7 +166,7 @@ impl<'a> View<'a> {
         if *node != host.name {
             return Err(format!("the cluster knows it as {node}; correct the name in the file"));
         }
-        match self.named(host).filter(|known| self.is_elsewhere(known, found)) {
+        match self.named(host).filter(|known| known.is_elsewhere(found)) {
             None => Ok(()),
             Some(known) => Err(format!(
                 "the cluster knows {node} as another machine, with the machine id {}; correct the address in the file, or restart the \
@@ -180,11 +179,6 @@ impl<'a> View<'a> {
     /// Returns the Node that has the name of this host.
     fn named(&self, host: &HostSpec) -> Option<&KnownNode> {
         self.nodes.get(host.name.as_str()).copied()
-    }
-
-    /// Whether a Node certainly runs on a different machine than the one with the facts `found`.
-    fn is_elsewhere(&self, node: &KnownNode, found: &HostFacts) -> bool {
-        found.machine_id().is_some() && !node.machine.is_empty() && !node.is_on(found)
     }
 
     /// Whether the endpoint of the cluster is simply the address of this host's API server.

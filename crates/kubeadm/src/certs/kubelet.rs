@@ -60,7 +60,7 @@ pub(super) fn load_client(host: &dyn Observe) -> Result<Option<KubeletClient>, C
 }
 
 /// Reads the kubelet's serving certificate. Returns `None` if there is none, as before the kubelet's first start.
-pub(super) fn load_serving(host: &dyn Observe) -> Result<Option<Certificate>, CertsError> {
+pub fn load_serving(host: &dyn Observe) -> Result<Option<Certificate>, CertsError> {
     let chosen = KubeletSettings::observe(host).serving_certificate.map(PathBuf::from);
     let usual = SERVING.iter().map(|name| Path::new(KUBELET_DIR).join(name));
     for path in chosen.into_iter().chain(usual) {

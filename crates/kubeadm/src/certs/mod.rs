@@ -3,6 +3,7 @@
 //! Only renewal through the certificates API needs a working API server. Corresponds to upstream's
 //! `cmd/kubeadm/app/cmd/certs.go` and `phases/certs/renewal`.
 
+mod addresses;
 mod attention;
 mod catalog;
 mod components;
@@ -32,12 +33,14 @@ mod verify;
 #[cfg(test)]
 mod tests;
 
+pub use addresses::{CertificateAddresses, NodeCertificates};
 pub use components::{Aftermath, Components};
 pub use configuration::{CertsRequest, Story};
 pub use copy::copy_to;
 pub use error::CertsError;
 pub use expiration::{Expiration, Expirations, State, check_expiration, kubelet_expirations};
 pub use import::{ImportError, ImportRequest, import};
+pub use kubelet::load_serving as kubelet_serving_certificate;
 pub use plan::{PlanError, plan};
 pub use renew::{Issuer, RenewRequest, Selection, renew, renew_with};
 pub use renewal_requests::{RenewalCsrRequest, request_renewal};

@@ -5,6 +5,8 @@
 
 use std::path::{Path, PathBuf};
 
+use cluster::api::internal::ClusterConfiguration;
+
 use super::catalog::{Place, Renewable, purpose, renewables};
 use super::configuration::{self, CertsRequest, Found, Story};
 use super::error::CertsError;
@@ -51,23 +53,33 @@ pub async fn request_renewal(context: Context<'_>, request: &RenewalCsrRequest) 
             tell_missing(renewable.name, renewable.purpose);
         }
     }
+    write_requests(context, &config.cluster, &wanted, target)
+}
+
+/// Writes CSRs: with new keys into `target`, or else beside the keys in use.
+pub(super) fn write_requests(
+    context: Context<'_>,
+    cluster: &ClusterConfiguration,
+    wanted: &[Wanted],
+    target: Option<&Path>,
+) -> Result<(), RequestsError> {
     if target.is_some() {
         wanted.iter().try_for_each(|wanted| private_place::require_around(context, &wanted.path))?;
     }
     check_absent(context.host, wanted.iter())?;
     let count = if target.is_some() { wanted.len() } else { 0 };
-    let keys = KeyForge::ahead(config.cluster.key_algorithm(), count, 2);
+    let keys = KeyForge::ahead(cluster.key_algorithm(), count, 2);
     match target {
         Some(target) => say_directory(context, target),
         None => context.say("generating CSRs beside the existing keys"),
     }
-    for wanted in &wanted {
-        make(context, &config.cluster.cluster_name, wanted, &keys)?;
+    for wanted in wanted {
+        make(context, &cluster.cluster_name, wanted, &keys)?;
     }
     Ok(())
 }
 
-fn plan(
+pub(super) fn plan(
     context: Context<'_>,
     directory: &Path,
     target: Option<&Path>,

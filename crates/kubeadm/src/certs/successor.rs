@@ -102,26 +102,33 @@ pub fn rename_api_server(
     cluster: &ClusterConfiguration,
     change: impl FnOnce(&mut Identity),
 ) -> Result<Option<RenewalOutcome>, CertsError> {
+    let renewable = renewables(cluster).into_iter().find(|renewable| renewable.name == API_SERVER.name);
+    renewable.map_or(Ok(None), |renewable| rename(context, cluster, &renewable, change))
+}
+
+/// Like [`rename_api_server`], for any certificate.
+pub(super) fn rename(
+    context: Context<'_>,
+    cluster: &ClusterConfiguration,
+    renewable: &Renewable,
+    change: impl FnOnce(&mut Identity),
+) -> Result<Option<RenewalOutcome>, CertsError> {
     let directory = Path::new(&cluster.certificates_dir);
-    let Some(renewable) = renewables(cluster).into_iter().find(|renewable| renewable.name == API_SERVER.name)
-    else {
-        return Ok(None);
-    };
-    let stored = stored::load(context, directory, &renewable)?;
+    let stored = stored::load(context, directory, renewable)?;
     let former = stored.certificate.identity();
     let mut identity = former.clone();
     change(&mut identity);
     if identity == former {
         return Ok(None);
     }
-    let mut successors = Successors::prepare(context, cluster, std::slice::from_ref(&renewable));
+    let mut successors = Successors::prepare(context, cluster, std::slice::from_ref(renewable));
     let base_name = renewable.authority_base_name;
     if successors.authority_is_elsewhere(base_name)? {
         return Ok(Some(RenewalOutcome::External { authority: base_name }));
     }
     let usages = successors.usages(&stored.certificate, renewable.usages);
     let (certificate, key) = successors.issue(renewable.name, base_name, usages, identity)?;
-    stored::replace(context.host, directory, &renewable, stored, &[certificate], &key)?;
+    stored::replace(context.host, directory, renewable, stored, &[certificate], &key)?;
     Ok(Some(RenewalOutcome::Renewed))
 }
 

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use cluster::api::StoredConfiguration;
+use cluster::api::address_moves::AddressMoves;
 use cluster::api::internal::{Arg, ClusterConfiguration, HostPathMount, InitConfiguration};
 use cluster::artifacts::layout::KUBELET_CONFIG;
 use cluster::artifacts::static_pod::Component;
@@ -18,7 +19,7 @@ use crate::control_plane::artifacts::Artifacts;
 use crate::control_plane::edits::{self, Edits, Succession};
 use crate::control_plane::hardened;
 use crate::observed::encryption::{Provider, providers_of};
-use crate::observed::manifest::{Manifest, certificates_dir, readdress};
+use crate::observed::manifest::{Manifest, certificates_dir};
 use crate::observed::manifest_notes::ManifestNotes;
 use crate::observed::{control_plane_nodes, restored};
 use crate::situation::Feature;
@@ -147,7 +148,8 @@ fn saved_manifests(
     let mut saved = Vec::new();
     for component in Component::ALL {
         let text = read(component)?.map(|text| {
-            readdress(&text, &endpoint.advertise_address, &config.local_api_endpoint.advertise_address)
+            AddressMoves::between(&endpoint.advertise_address, &config.local_api_endpoint.advertise_address)
+                .apply(&text)
         });
         saved.extend(text.and_then(|text| Manifest::parse(&text, component)));
     }

@@ -13,6 +13,8 @@ const DROP_INS: [&str; 2] =
     ["/usr/lib/systemd/system/kubelet.service.d", "/etc/systemd/system/kubelet.service.d"];
 /// The environment files that the Debian and Red Hat packages read.
 const FILES: [&str; 2] = ["/etc/default/kubelet", "/etc/sysconfig/kubelet"];
+/// The files, and the directory of files, in which an administrator sets flags.
+pub const PLACES: [&str; 3] = [DROP_INS[1], FILES[0], FILES[1]];
 
 /// The value of a flag, and the file that sets it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -29,6 +29,8 @@ pub struct KubeletSettings {
     pub serving_certificate: Option<String>,
     /// The cgroup driver, if it is set. It applies if the runtime does not report one.
     pub cgroup_driver: Option<CgroupDriver>,
+    /// The value of `--node-ip`, if it is set.
+    pub node_ip: Option<String>,
 }
 
 impl KubeletSettings {
@@ -71,6 +73,7 @@ impl KubeletSettings {
             cgroup_driver: flag("cgroup-driver")
                 .or_else(|| text("cgroupDriver"))
                 .and_then(|name| CgroupDriver::of(&name)),
+            node_ip: flag("node-ip"),
         }
     }
 }

@@ -185,15 +185,6 @@ impl Manifest {
     }
 }
 
-/// Replaces an IP address, except where it is a part of a longer one.
-pub fn readdress(text: &str, from: &str, to: &str) -> String {
-    let is_apart = |c: char| !(c.is_ascii_alphanumeric() || c == '.' || (c == ':' && from.contains(':')));
-    let word = |word: &str| {
-        if word.trim_end_matches(is_apart) == from { word.replacen(from, to, 1) } else { word.into() }
-    };
-    text.split_inclusive(is_apart).map(word).collect()
-}
-
 /// The name in `--name=value`; `None` for other words, such as the program's name.
 fn argument_name(word: &Value) -> Option<&str> {
     word.as_str()?.strip_prefix("--")?.split('=').next()
@@ -236,15 +227,6 @@ pub fn copies(host: &dyn Observe) -> Vec<(Component, PathBuf)> {
 mod tests {
     use super::*;
     use serde_json::json;
-
-    #[test]
-    fn only_the_address_of_the_lost_machine_changes() {
-        assert_eq!(
-            readdress("https://10.0.0.1:1,10.0.0.12 110.0.0.1", "10.0.0.1", "a"),
-            "https://a:1,10.0.0.12 110.0.0.1"
-        );
-        assert_eq!(readdress("[fd00::1]:1 fd00::1:2", "fd00::1", "a"), "[a]:1 fd00::1:2");
-    }
 
     #[test]
     fn arguments_take_the_place_of_those_of_the_same_name() {

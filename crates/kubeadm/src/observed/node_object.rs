@@ -40,6 +40,11 @@ pub fn is_mirror(pod: &Value) -> bool {
     pod["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string()
 }
 
+/// The reference to the controller of a Pod.
+pub fn controller(pod: &Value) -> Option<&Value> {
+    pod["metadata"]["ownerReferences"].as_array()?.iter().find(|owner| owner["controller"] == true)
+}
+
 /// The Node's `InternalIP` addresses.
 pub fn internal_addresses(node: &Value) -> Vec<String> {
     let all = node.pointer("/status/addresses").and_then(Value::as_array);

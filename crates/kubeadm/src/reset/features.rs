@@ -68,7 +68,9 @@ pub(super) fn forget(context: Context<'_>) -> Result<(), RecordError> {
             _ => drop(host.remove_file(&path)?),
         }
     }
-    host.remove_file(&state_directory.join(names::PATCH))?;
+    for note in [names::PATCH, names::READDRESS] {
+        host.remove_file(&state_directory.join(note))?;
+    }
     halt::release(context)?;
     records::ALL.into_iter().try_for_each(|name| Record::of(state_directory, name).clear(host))
 }

@@ -28,7 +28,7 @@ pub fn remove(host: &dyn Host) -> Vec<String> {
 }
 
 /// Removes the iptables chains whose names have these prefixes.
-pub(super) fn remove_chains(host: &dyn Host, prefixes: &[&str]) -> Result<(), HostError> {
+pub fn remove_chains(host: &dyn Host, prefixes: &[&str]) -> Result<(), HostError> {
     let mut filters = PacketFilter::RULES.into_iter().filter(|filter| *filter != PacketFilter::Nftables);
     filters.try_for_each(|filter| change(host, filter, |listed| without_chains(listed, prefixes)))
 }

@@ -53,11 +53,13 @@ pub enum Condition {
     Patch,
     /// A change of this node's containerd.
     Runtime,
+    /// A change of addresses on this node.
+    Readdress,
 }
 
 impl Condition {
     /// All conditions, in the order of the table's columns.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Setup,
         Self::Upgrade,
         Self::UpgradeRest,
@@ -69,6 +71,7 @@ impl Condition {
         Self::Halted,
         Self::Patch,
         Self::Runtime,
+        Self::Readdress,
     ];
 
     /// Whether it concerns all nodes, and may have begun on another one.
@@ -99,6 +102,13 @@ impl Condition {
             Self::Runtime => &[
                 ("finish it", Some("kubewright node runtime upgrade --continue")),
                 ("To roll it back", Some("kubewright node runtime rollback")),
+            ],
+            Self::Readdress => &[
+                (
+                    "run the same `kubewright node readdress` or `cluster apply` again: it resumes where it stopped",
+                    None,
+                ),
+                ("To go back, run it with the former address", None),
             ],
             Self::Restore => &[("finish it", Some("kubewright etcd reconcile"))],
             Self::Rotation => &[
@@ -149,6 +159,7 @@ impl Unfinished {
     pub fn sentence(&self) -> String {
         match (self.condition, &self.began) {
             (Condition::Runtime, _) => "a change of containerd was not finished on this machine".into(),
+            (Condition::Readdress, _) => "a change of addresses was not finished on this machine".into(),
             (_, Some(began)) => {
                 format!("'{}', begun at {began}, was not finished on this machine", self.name)
             }
@@ -185,7 +196,12 @@ pub fn on_host(context: Context<'_>) -> Vec<Unfinished> {
         .filter(|(note, _)| context.host.exists(&context.state_directory.join(note)))
         .map(|(_, condition)| Unfinished { condition, name: "cluster restore", began: None });
     let recorded = records::ALL.into_iter().filter_map(recorded);
-    noted.chain(recorded).chain(patch(context)).chain(rotates.then_some(Unfinished::ROTATION)).collect()
+    noted
+        .chain(recorded)
+        .chain(patch(context))
+        .chain(readdress(context))
+        .chain(rotates.then_some(Unfinished::ROTATION))
+        .collect()
 }
 
 /// The patch whose note has not reached its last stage. A damaged note counts as none, as it does for `node patch`.
@@ -196,6 +212,18 @@ fn patch(context: Context<'_>) -> Option<Unfinished> {
         note["began"].as_str()?.parse::<jiff::Timestamp>().ok()?.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
     let unfinished = Unfinished { condition: Condition::Patch, name: "node patch", began: Some(began) };
     note["stage"].get("done").is_none().then_some(unfinished)
+}
+
+/// The move after which the node does not use its new addresses yet.
+fn readdress(context: Context<'_>) -> Option<Unfinished> {
+    let text = context.host.read(&context.state_directory.join(names::READDRESS)).ok()??;
+    let has_moved =
+        serde_json::from_slice::<serde_json::Value>(&text).is_ok_and(|note| note["stage"] == "moved");
+    (!has_moved).then_some(Unfinished {
+        condition: Condition::Readdress,
+        name: "node readdress",
+        began: None,
+    })
 }
 
 /// The records of which it is not known whether they are finished, each with the reason.

@@ -33,6 +33,8 @@ pub mod names {
     pub const EVENTS_ETCD_HOSTS: &str = "etcd/events-hosts.json";
     /// How far `node patch` is, in the state directory.
     pub const PATCH: &str = "patch.json";
+    /// How far `node readdress` is, in the state directory.
+    pub const READDRESS: &str = "readdress.json";
     /// The record of an unfinished `cluster restore`, in the state directory.
     pub const CLUSTER_RESTORE: &str = "cluster-restore.json";
     /// Exists in the state directory while `cluster restore` has halted this host's etcd member.

@@ -42,6 +42,9 @@ fn machine(condition: Condition) -> FakeHost {
             let note = String::from_utf8(crate::testbed::stored("patch/patch.json")).unwrap();
             (format!("/var/lib/kubewright/{}", names::PATCH), note)
         }
+        Condition::Readdress => {
+            (format!("/var/lib/kubewright/{}", names::READDRESS), r#"{"stage":"switched"}"#.into())
+        }
         Condition::Restore => record(records::RESTORE, &[BEGIN]),
         Condition::Rotation => cluster(cluster::artifacts::ca_rotation::OBJECT_NAME),
         Condition::Encryption => cluster(ENCRYPTION_PLAN),
@@ -109,6 +112,7 @@ fn no_refusal_is_a_dead_end() {
         Condition::Halted => Operation::EtcdRejoin,
         Condition::Patch => Operation::PatchAbort,
         Condition::Runtime => Operation::RuntimeContinue,
+        Condition::Readdress => Operation::Readdress,
     };
     for set in 1..1 << Condition::ALL.len() {
         let all: Vec<_> = Condition::ALL.into_iter().filter(|it| set >> *it as usize & 1 == 1).collect();

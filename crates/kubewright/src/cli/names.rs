@@ -115,6 +115,7 @@ names! {
     NODE_OS: str = "node-os",
     OLD_CONFIG: str = "old-config",
     OS: str = "os",
+    OTHER_NODE: bool = "other-node",
     OUTPUT: str = "output",
     PATCHES: str = "patches",
     PINS: str = "pins",

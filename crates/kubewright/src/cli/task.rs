@@ -225,6 +225,7 @@ pub enum Node {
     MigrateCgroupDriver,
     Patch,
     Prepare,
+    Readdress,
     Remove,
     RuntimeRollback,
     RuntimeUpgrade,

@@ -6,6 +6,7 @@ mod exec;
 mod init;
 mod kubeconfig;
 mod machines;
+mod moves;
 mod patch;
 mod patches;
 pub(super) mod plan;

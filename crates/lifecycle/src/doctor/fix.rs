@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use cluster::api::internal::Timeouts;
 use cluster::artifacts::etcd_overrides::EtcdOverrides;
-use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CERTIFICATES_DIR, KUBERNETES_DIR};
+use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CERTIFICATES_DIR, KUBELET_FLAGS_ENV, KUBERNETES_DIR};
 use cluster::artifacts::static_pod::Component;
 use host::action::Action;
 use host::files::{FileSpec, Staging};
@@ -30,10 +30,13 @@ use thiserror::Error;
 use self::undo::Done;
 use super::events_override;
 use crate::node::drift::own_changes;
+use crate::node::own_settings::{flags_with, set_argument};
+use crate::node::readdress::{ReaddressError, require_sole_kubelet};
 use crate::repair::{RepairPlan, Restart};
 
 /// The undo log, relative to the state directory. Files that were moved away are kept beside it.
 const NOTES: &str = "fixes/notes.json";
+const NODE_NAME: &str = "hostname-override";
 const PARAMETERS: &str = "/etc/sysctl.d/90-kubewright-doctor.conf";
 
 /// A change that fixes a fault.
@@ -55,6 +58,8 @@ pub enum Fix {
     TakeOutEventsEtcd,
     /// Adds arguments to the manifest of a component, and restarts the component.
     AddArguments(Component, Vec<(&'static str, String)>),
+    /// Gives the kubelet this name, which its Node has, and restarts it.
+    KeepNodeName(String),
     /// Carries out a [`RepairPlan`].
     RestoreFiles,
 }
@@ -88,6 +93,9 @@ pub enum FixError {
     Restart(#[from] ChangeError),
     #[error(transparent)]
     EventsLost(#[from] EventsEtcdLost),
+    /// This machine may be a copy of the node whose name it is to get.
+    #[error(transparent)]
+    Copy(#[from] ReaddressError),
     #[error("the notes on earlier fixes in {path} cannot be read")]
     Notes { path: PathBuf, source: serde_json::Error },
 }
@@ -99,6 +107,7 @@ impl Explain for FixError {
             Self::Certificates(e) => e.code(),
             Self::Restart(e) => e.code(),
             Self::EventsLost(e) => e.code(),
+            Self::Copy(e) => e.code(),
             Self::Notes { .. } => Code("doctor.notes"),
         }
     }
@@ -108,6 +117,7 @@ impl Explain for FixError {
             Self::Host(e) => e.help(),
             Self::Certificates(e) => e.help(),
             Self::Restart(e) => e.help(),
+            Self::Copy(e) => e.help(),
             Self::EventsLost(_) => Some("start its members, and run the command again".into()),
             Self::Notes { path, .. } => Some(format!("move it away: mv {} /root/", ShellWord::of(path))),
         }
@@ -130,6 +140,7 @@ impl Fix {
                 let list = Vec::from_iter(arguments.iter().map(|(name, value)| format!("--{name}={value}")));
                 format!("add {} to the manifest of {}, which restarts it", list.join(" "), component.name())
             }
+            Self::KeepNodeName(name) => format!("restart the kubelet with --{NODE_NAME}={name}"),
             Self::RestoreFiles => "restore the lost files, and restart what reads them".into(),
             Self::TakeOutEventsEtcd => {
                 "take --etcd-servers-overrides out of the manifest of kube-apiserver, so that it stores events in the main etcd".into()
@@ -141,6 +152,9 @@ impl Fix {
 /// Applies the fixes, and records before each one how to undo it. `files` is the plan for [`Fix::RestoreFiles`].
 pub async fn apply(context: Context<'_>, fixes: &[Fix], files: &RepairPlan) -> Result<(), FixError> {
     let permit = Permit::on_host(context, Operation::DoctorFix)?;
+    if fixes.iter().any(|fix| matches!(fix, Fix::KeepNodeName(_))) {
+        require_sole_kubelet(context).await?;
+    }
     let mut notes = Notes::load(context)?;
     notes.runs.push(Run { cluster: notes.cluster.first().cloned(), done: Vec::new() });
     for fix in fixes {
@@ -338,6 +352,13 @@ impl Notes {
                     let done = Done::Restored { path, digest: hash(text.as_bytes()), former };
                     self.make(context, done, || save_manifest(context, *component, &text))?;
                 }
+            }
+            Fix::KeepNodeName(name) => {
+                let (path, text) = (PathBuf::from(KUBELET_FLAGS_ENV), flags_with(host, NODE_NAME, name)?);
+                let former = keep(context, &directory, &path)?;
+                let done = Done::Restored { path, digest: hash(text.as_bytes()), former };
+                self.make(context, done, || set_argument(context, NODE_NAME, name))?;
+                host.service(ServiceAction::Restart, "kubelet")?;
             }
             // A renewal is not recorded: undoing it would only restore expired certificates.
             Fix::RenewCertificates | Fix::RestoreFiles => {}

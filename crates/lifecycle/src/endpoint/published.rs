@@ -12,7 +12,8 @@ use super::EndpointError;
 
 /// Timeout for updating a ConfigMap that others keep changing concurrently.
 const CONFIG_MAP_UPDATE_TIMEOUT: Duration = Duration::from_secs(60);
-const KUBE_PROXY: &str = "kube-proxy";
+pub(super) const KUBE_PROXY: &str = "kube-proxy";
+pub(super) const KUBE_PROXY_KUBECONFIG: &str = "kubeconfig.conf";
 /// Changing this annotation restarts the kube-proxy Pods, so that they read their kubeconfig again.
 const ANNOTATION: &str = "kubewright.dev/control-plane-endpoint";
 
@@ -43,17 +44,18 @@ pub(super) async fn point_kube_proxy(
         Kubeconfig::parse(text).is_ok_and(|it| it.clusters.values().any(|it| stays(it.server())))
     };
     let point = |text: &str| pointed(text, url).filter(|_| !is_kept(text));
-    if !change(client, (KUBE_SYSTEM, KUBE_PROXY, "kubeconfig.conf"), point, failure).await? {
+    if !change(client, (KUBE_SYSTEM, KUBE_PROXY, KUBE_PROXY_KUBECONFIG), point, failure).await? {
         return Ok(());
     }
+    restart_kube_proxy(client, url).await.map_err(|source| EndpointError::Api { context: failure, source })
+}
+
+/// Restarts the Pods of kube-proxy, unless they were started for this URL.
+pub(super) async fn restart_kube_proxy(client: &Client, url: &str) -> Result<(), ApiError> {
     let patch = json!({ "spec": { "template": { "metadata": { "annotations": { ANNOTATION: url } } } } });
-    let path = ObjectPath::collection("apps/v1", "DaemonSet", KUBE_SYSTEM).map_err(ApiError::from);
-    let patched = match path {
-        Ok(path) => client.patch_strategic(&path.named(KUBE_PROXY), &patch).await,
-        Err(e) => Err(e),
-    };
-    match patched {
-        Err(source) if !source.is_not_found() => Err(EndpointError::Api { context: failure, source }),
+    let path = ObjectPath::collection("apps/v1", "DaemonSet", KUBE_SYSTEM)?.named(KUBE_PROXY);
+    match client.patch_strategic(&path, &patch).await {
+        Err(error) if !error.is_not_found() => Err(error),
         _ => Ok(()),
     }
 }

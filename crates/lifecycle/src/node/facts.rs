@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use super::drift::is_unsettled;
 pub use super::prepare::facts::INTERFACE;
 use super::prepare::{facts, sign_of_use};
+use super::readdress::{MoveNote, NodeAddresses, Relocation, Stage};
 use super::runtime_upgrade;
 use crate::endpoint::{proxy, reaches};
 use crate::etcd::restore_notes::RestoreNotes;
@@ -51,6 +52,12 @@ pub struct HostFacts {
     pub former_authorities: Vec<String>,
     /// The address at which other nodes reach this machine.
     pub address: Option<IpAddr>,
+    /// The addresses that the node is set up with, and those of the host.
+    #[serde(skip_serializing_if = "is_default")]
+    pub addresses: NodeAddresses,
+    /// The change of addresses that has begun on the machine, and how far it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub moving: Option<(Relocation, Stage)>,
     /// The address of the local API server, such as `10.0.0.1:6443`.
     pub endpoint: Option<String>,
     /// The address at which this machine reaches its cluster.
@@ -137,6 +144,8 @@ impl HostFacts {
             authority: authorities.next(),
             former_authorities: authorities.collect(),
             address: address(host),
+            addresses: NodeAddresses::observe(host).unwrap_or_default(),
+            moving: MoveNote::load(context).ok().flatten().map(|note| (note.relocation, note.stage)),
             endpoint: this_node::api_server_endpoint(host).map(|endpoint| {
                 cluster::api::endpoint::join_host_port(
                     &endpoint.advertise_address,
@@ -164,6 +173,10 @@ impl HostFacts {
     }
 }
 
+fn is_default(addresses: &NodeAddresses) -> bool {
+    *addresses == NodeAddresses::default()
+}
+
 fn renews_certificates(host: &dyn Observe) -> Option<bool> {
     let can_renew =
         this_node::has_control_plane(host) && host.service_manager() == Some(ServiceManager::Systemd);
@@ -181,7 +194,7 @@ pub(super) fn address(host: &dyn Observe) -> Option<IpAddr> {
 }
 
 /// Returns the address that the kubelet and the API server choose by default.
-pub(super) fn chosen_address(network: &NetworkFacts) -> Option<IpAddr> {
+pub(crate) fn chosen_address(network: &NetworkFacts) -> Option<IpAddr> {
     let (address, _) = choose_advertise_address("", network).ok()?;
     address.parse().ok().filter(|address: &IpAddr| !address.is_unspecified())
 }

@@ -44,6 +44,11 @@ impl KnownNode {
     pub fn is_on(&self, host: &HostFacts) -> bool {
         host.machine_id() == Some(self.machine.as_str())
     }
+
+    /// Whether this node certainly runs on another machine than `host`.
+    pub fn is_elsewhere(&self, host: &HostFacts) -> bool {
+        host.machine_id().is_some() && !self.machine.is_empty() && !self.is_on(host)
+    }
 }
 
 impl From<&Value> for KnownNode {

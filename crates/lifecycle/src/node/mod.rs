@@ -16,6 +16,7 @@ pub mod own_settings;
 pub mod patch;
 pub mod prepare;
 pub mod reach;
+pub mod readdress;
 mod remove;
 pub mod runtime_upgrade;
 pub mod shared_settings;

@@ -1,6 +1,7 @@
 //! Brings back a manifest with its edits, and checks it against etcd's data.
 
 use cluster::api::StoredConfiguration;
+use cluster::api::address_moves::AddressMoves;
 use cluster::artifacts::ca_rotation::SIGNER_FILE;
 use cluster::artifacts::layout::MANIFESTS_DIR;
 use cluster::artifacts::static_pod::Component;
@@ -8,7 +9,7 @@ use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
 use host::ShellWord;
 use kubeadm::observed::etcd::access;
 use kubeadm::observed::etcd::member_data::MemberDataError;
-use kubeadm::observed::manifest::{Manifest, readdress};
+use kubeadm::observed::manifest::Manifest;
 use kubeadm::situation::{Feature, SERVER_TIMEOUT};
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -162,7 +163,8 @@ impl Planner<'_> {
         }
         let here = |(endpoint, pod): &(cluster::api::internal::ApiEndpoint, Manifest)| {
             Manifest::parse(
-                &readdress(&yaml::to_string(pod.pod()), &endpoint.advertise_address, &own.advertise_address),
+                &AddressMoves::between(&endpoint.advertise_address, &own.advertise_address)
+                    .apply(&yaml::to_string(pod.pod())),
                 component,
             )
         };

@@ -151,6 +151,11 @@ impl Disruption {
         }
     }
 
+    /// For a control plane that cannot run, because its host lacks its address. Stopping it takes nothing from the cluster.
+    pub fn of_stopped_node(permit: &Permit) -> Self {
+        Self { components: Component::ALL.into(), turn: None, _permit: permit.clone() }
+    }
+
     /// Whether the cluster has granted the turn, so that etcd had a quorum.
     pub(crate) fn has_turn(&self) -> bool {
         self.turn.is_some()

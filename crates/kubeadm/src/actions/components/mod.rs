@@ -11,4 +11,4 @@ pub mod neighbours;
 pub mod static_pod_host;
 pub(crate) mod stopping;
 pub mod trial;
-pub(crate) mod witness;
+pub mod witness;

@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What worked on this node before. Only that is required afterwards.
 #[derive(Debug, Default)]
-pub(crate) struct Witness {
+pub struct Witness {
     etcd: Option<Header>,
     reads_secrets: bool,
     is_ready: bool,

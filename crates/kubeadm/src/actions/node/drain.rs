@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 use crate::context::event::node::NodeNotice;
+use crate::observed::node_object::controller;
 use crate::{Event, Reporter};
 
 /// The annotation that says that Kubewright cordoned a node, and why. Kubewright uncordons only such nodes.
@@ -279,7 +280,7 @@ async fn pods_of(client: &Client, node: &str, deadline: Deadline<'_>) -> Result<
 }
 
 /// Requests the eviction of a Pod. Returns the API server's reason if it is blocked for now.
-async fn evict(client: &Client, pod: &Value) -> Result<Option<String>, ChangeError> {
+pub async fn evict(client: &Client, pod: &Value) -> Result<Option<String>, ChangeError> {
     let text = |pointer: &str| pod.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let (namespace, name) = (text("/metadata/namespace"), text("/metadata/name"));
     let eviction = json!({
@@ -314,10 +315,6 @@ fn name_of(pod: &Value) -> String {
 
 fn is_ending(pod: &Value) -> bool {
     pod.pointer("/metadata/deletionTimestamp").is_some()
-}
-
-fn controller(pod: &Value) -> Option<&Value> {
-    pod["metadata"]["ownerReferences"].as_array()?.iter().find(|owner| owner["controller"] == true)
 }
 
 fn fate(pod: &Value, losses: Losses) -> Fate {

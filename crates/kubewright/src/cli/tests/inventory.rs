@@ -158,6 +158,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 "kubewright node unprepare",
                 "kubewright node drain",
                 "kubewright node patch",
+                "kubewright node readdress",
                 "kubewright node remove",
                 "kubewright node runtime upgrade",
                 "kubewright node runtime rollback",

@@ -5,7 +5,7 @@ use lifecycle::node::prepare::PUBLISHED;
 
 use super::OURS;
 use super::shared::{
-    BUNDLE_DIGEST, DOWNLOADS, DRY_RUN, EVENT_OUTPUT, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG_SEARCHED, PRINT,
+    BUNDLE_DIGEST, DOWNLOADS, DRY_RUN, EVENT_OUTPUT, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG_SEARCHED, PRINT, YES,
 };
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
@@ -20,6 +20,7 @@ pub const NODE: Command = Command::group(
         UNPREPARE,
         DRAINING,
         super::patch::NODE_PATCH,
+        READDRESS,
         REMOVE,
         super::runtime::RUNTIME,
         CGROUP_DRIVER,
@@ -192,6 +193,36 @@ would be lost. To use the node again: kubectl uncordon NODE."#,
 const TEMPORARY: Flag = Flag::switch(
     "temporary",
     "Let the next 'cluster apply' or 'upgrade node --drain' uncordon the node when it is done.",
+);
+
+const READDRESS: Command = Command::run(
+    Task::Node(Node::Readdress),
+    "readdress address",
+    "Give this node another IP address",
+    &[
+        &[
+            Flag::text("csr-dir", "", "Only write keys and CSRs for an external CA into this directory."),
+            Flag::text("from", "", "The former address. Default: the one that this node is set up with."),
+            Flag::switch("other-node", "Another node has moved: change this node's references to it. Needs --from."),
+            DRY_RUN,
+            YES,
+        ],
+        EVENT_OUTPUT,
+    ],
+)
+.takes(Positionals::AtMost(1))
+.long(
+    r#"Replaces this node's address in its files and certificates, in etcd's member list and in the cluster's objects, and restarts what
+uses it. The host must have the new address; it may still have the former one. The network is never configured.
+
+If it is interrupted, run the same command again. To go back, run it with the former address."#,
+)
+.example(
+    r#"  # Show what would change
+  {program} node readdress 10.0.1.11 --dry-run
+
+  # On the other nodes, after a control-plane node has moved
+  {program} node readdress 10.0.1.11 --from 10.0.0.11 --other-node"#,
 );
 
 const REMOVE: Command = Command::run(

@@ -42,7 +42,21 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
             then,
             scope: if takes_over { Scope::TakeOver } else { Scope::File },
         };
-        let arrival = arrival.take().map_or_else(|| connect(command, stage), Ok)?;
+        let mut arrival = arrival.take().map_or_else(|| connect(command, stage), Ok)?;
+        // An earlier move may have to end before those of the file begin.
+        for _ in 0..2 {
+            let Some(found) = arrival.moves().map_err(|e| Failure::of(&e))? else { break };
+            let report =
+                super::moves::carry_out(command, &path, &arrival.fleet, &found, agreement.plan.as_ref())?;
+            command.report("", report);
+            // A saved plan covers nothing else.
+            if agreement.plan.is_some() {
+                return Ok(());
+            }
+            // The agents give up their locks when their sessions end.
+            drop(arrival);
+            arrival = connect(command, stage)?;
+        }
         command.report("", carry_out(command, &path, arrival, agreement, batches)?);
     }
     Ok(())

@@ -33,7 +33,13 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     // An upgrade across several minor versions has one stage for each. Only the first stage is planned in detail.
     let Stages { before, arrival } = stages(command, &file)?;
     let arrival = arrival.map_or_else(|| connect(command, before.first().unwrap_or(&file)), Ok)?;
-    let (_, _, mut plan) = compare(command, &path, arrival)?;
+    let mut plan = match arrival.moves().map_err(|e| Failure::of(&e))? {
+        Some(moves) => {
+            super::warn(command, moves.warnings());
+            moves.plan()
+        }
+        None => compare(command, &path, arrival)?.2,
+    };
     plan.precede(
         before.iter().chain([&file]).skip(1).map(|stage| stage.kubernetes_version.clone()).collect(),
     );
@@ -161,6 +167,9 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
                 .as_ref()
                 .map(|_| "  help: to bring the former one back instead: kubewright cluster restore FILE\n"),
         );
+    }
+    if plan.steps.iter().any(|step| step.action == Action::Readdress) {
+        text.push_str("\nnote: the rest of the file is compared after these steps\n");
     }
     if plan.takes_over {
         text.push_str(

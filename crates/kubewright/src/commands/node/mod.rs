@@ -3,6 +3,7 @@
 mod check;
 pub(super) mod patch;
 mod prepare;
+mod readdress;
 mod runtime;
 mod windows;
 
@@ -35,6 +36,7 @@ pub fn run(command: &Command<'_>, task: Node) -> Result<(), Failure> {
         Node::Unprepare => run_unprepare(command),
         Node::Drain => run_drain(command),
         Node::Patch => patch::run(command),
+        Node::Readdress => readdress::run(command),
         Node::Remove => run_remove(command),
         Node::RuntimeUpgrade => runtime::upgrade(command),
         Node::RuntimeRollback => runtime::roll_back(command),

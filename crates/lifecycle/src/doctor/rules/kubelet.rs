@@ -7,6 +7,7 @@ use cluster::artifacts::layout::{KUBELET_FLAGS_ENV, KUBELET_INSTANCE_CONFIG, MAN
 use cluster::ports::KUBELET_PORT;
 use host::service::Query;
 use host::{Code, ShellWord};
+
 use kubeadm::observed::{administrator_flags, evidence, this_node};
 use kubeadm::preflight;
 use kubeadm::situation::Condition;
@@ -178,7 +179,9 @@ fn renamed(look: &Look<'_>) -> Vec<Fault> {
             .or_running(format!("hostname {word}"))
     };
     let fault = Fault::cause(Part::Kubelet, Code("doctor.host-renamed"), message);
-    vec![on(look, fault).advise(rename).repair("then restart the kubelet", RESTART)]
+    let fault = on(look, fault).advise(rename).repair("then restart the kubelet", RESTART);
+    let can_keep_name = given.is_none() && told.is_none() && look.kubelet.service.with_own_flags().is_none();
+    vec![if can_keep_name { fault.repaired_by(Fix::KeepNodeName(known)) } else { fault }]
 }
 
 fn taken_port(look: &Look<'_>) -> Vec<Fault> {

@@ -20,6 +20,7 @@ use crate::doctor::fix::Fix;
 use crate::doctor::look::{ComponentView, Look};
 use crate::doctor::part::Part;
 use crate::etcd::utility::pull_commands;
+use crate::node::facts::chosen_address;
 use crate::repair::file_arguments;
 
 pub(super) const RULES: &[Rule] =
@@ -190,7 +191,11 @@ fn lost_address(look: &Look<'_>) -> Vec<Fault> {
         Some(
             cause(look, first, Code("doctor.address-lost"), message)
                 .seen(format!("it has {own}"))
-                .decide(format!("give it the address {lost} again, and reserve it for this machine")),
+                .decide(format!(
+                    "give it the address {lost} again, and reserve it for this machine; or move the node to an address that it has: \
+                     kubewright node readdress {}",
+                    chosen_address(&network).filter(|new| new.is_ipv6() == lost.is_ipv6()).map_or("ADDRESS".into(), |new| new.to_string())
+                )),
         )
     };
     users.into_iter().filter_map(fault).collect()

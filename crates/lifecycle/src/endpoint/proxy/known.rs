@@ -28,7 +28,7 @@ pub(super) struct Known {
     pub seen: Timestamp,
 }
 
-fn path(context: Context<'_>) -> PathBuf {
+pub(super) fn path(context: Context<'_>) -> PathBuf {
     context.state_directory.join("api-servers.json")
 }
 

@@ -20,7 +20,7 @@ mod units;
 mod virtual_address;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use cluster::api::endpoint::join_host_port;
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
@@ -29,7 +29,7 @@ use kubeadm::Context;
 
 pub use cluster::ports::PROXY_PORT as PORT;
 pub use interval::{shutdown_delay_for, shutdown_delay_on};
-pub(super) use refresh::forget_server;
+pub(crate) use refresh::forget_server;
 pub use refresh::{refresh, refresh_if_due};
 pub use run::{State, run};
 pub use status::{ProxyStatus, ServerStatus, status};
@@ -166,6 +166,11 @@ pub(crate) fn address(host: &dyn Observe) -> Option<String> {
     let settings = units::installed(host).ok()??;
     let address = settings.virtual_address.map_or(IpAddr::from([127, 0, 0, 1]), |it| it.address);
     Some(join_host_port(&address.to_string(), &settings.listener.port().to_string()))
+}
+
+/// The files in which the proxy keeps addresses.
+pub(crate) fn files(context: Context<'_>) -> [PathBuf; 2] {
+    [settings::SETTINGS.into(), known::path(context)]
 }
 
 /// The API server in the kubelet's kubeconfig.

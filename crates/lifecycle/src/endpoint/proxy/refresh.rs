@@ -102,7 +102,7 @@ fn with_zones(host: &dyn Observe, found: &[SocketAddr], known: &[ApiServer]) -> 
 }
 
 /// Forgets an API server that is gone for good.
-pub(in crate::endpoint) fn forget_server(context: Context<'_>, address: &str) -> Result<(), EndpointError> {
+pub(crate) fn forget_server(context: Context<'_>, address: &str) -> Result<(), EndpointError> {
     if installed(context.host)?.is_none() {
         return Ok(());
     }

@@ -15,6 +15,7 @@ use kubeadm::actions::cluster::api::ApiAccess;
 use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::kubelet::change::KubeletChange;
 use kubeadm::actions::kubelet::new_settings::NewSettings;
+use kubeadm::actions::node::settled_notes;
 use kubeadm::change::Change;
 use kubeadm::config::remembered::NODE_MEMORY;
 use kubeadm::observed::kubelet_service::KubeletService;
@@ -129,6 +130,25 @@ pub fn follow_labels(
         write(context.host, &file)?;
     }
     Ok(())
+}
+
+/// The text of `kubeadm-flags.env`, with this value for an argument.
+pub(crate) fn flags_with(host: &dyn Observe, name: &str, value: &str) -> Result<String, HostError> {
+    let mut file = read(host)?;
+    file.set(name, &[written(value)]);
+    Ok(file.render())
+}
+
+/// Sets an argument of the kubelet, for its next start. It is not reported as drift.
+pub(crate) fn set_argument(context: Context<'_>, name: &str, value: &str) -> Result<(), HostError> {
+    let with_value = |mut file: FlagsFile| {
+        file.set(name, &[written(value)]);
+        file
+    };
+    write(context.host, &with_value(read(context.host)?))?;
+    settled_notes::follow(context, KUBELET_FLAGS_ENV, |text| {
+        Some(with_value(FlagsFile::parse(text)).render())
+    })
 }
 
 /// Returns every current or former argument of the cluster file, with the values to write.

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error::NodeError;
 pub use arguments::{Arguments, NODE_IP, follow_labels, set_arguments};
+pub(crate) use arguments::{flags_with, set_argument};
 use memory::Memory;
 pub use patches::{PatchFiles, Phase, keep_patches, show_former_patches};
 pub use programs::{BundleChanges, BundleContents};

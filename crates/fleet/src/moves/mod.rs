@@ -1,0 +1,115 @@
+//! Nodes whose addresses differ from the cluster file. They move before anything else is compared, because their cluster may be down.
+
+mod detection;
+mod run;
+
+use std::collections::BTreeMap;
+
+use lifecycle::node::readdress::{MoveOrder, ReaddressPlan};
+
+use crate::FleetError;
+use crate::drift::{Difference, Kind};
+use crate::file::Role;
+use crate::hosts::{Arrival, PARALLEL_QUERIES, all};
+use crate::parallel::in_parallel;
+use crate::plan::{Action, Basis, FleetState, Note, Plan, Step};
+use crate::question::Question;
+
+/// What the nodes have to change for the addresses of the file.
+#[derive(Clone, Debug)]
+pub struct Moves {
+    /// The part of each node, by host.
+    nodes: BTreeMap<String, ReaddressPlan>,
+    /// The hosts, and the nodes of the cluster if it can be asked.
+    pub seen: FleetState,
+}
+
+impl Arrival<'_> {
+    /// Finds and checks the moves that the file asks for, or that an earlier run has begun. Changes nothing.
+    pub fn moves(&self) -> Result<Option<Moves>, FleetError> {
+        let (fleet, file) = (&self.fleet, self.fleet.file);
+        let relocations = detection::relocations(file, &self.hosts, &jiff::Timestamp::now().to_string())?;
+        if relocations.is_empty() {
+            return Ok(None);
+        }
+        let unreached = self.errors.iter().filter(|(host, _)| host.state == crate::file::State::Present);
+        let faults: Vec<_> =
+            unreached.map(|(host, error)| detection::fault(host, error.to_string())).collect();
+        if !faults.is_empty() {
+            let help = "addresses change only while all hosts can be reached. If `ssh` knows a host by its former address, give it \
+                        ssh.options: {HostKeyAlias: FORMER-ADDRESS}";
+            return Err(FleetError::Unreachable { faults, help: Some(help.into()) });
+        }
+        let control_planes: Vec<&str> =
+            file.present(Role::ControlPlane).map(|host| host.name.as_str()).collect();
+        let works =
+            |name: &&&str| self.hosts.get(**name).is_some_and(|(facts, _)| detection::is_undisturbed(facts));
+        let working: Vec<&&str> = control_planes.iter().filter(works).collect();
+        if let Some(member) = working
+            .first()
+            .filter(|_| 2 * working.len() > control_planes.len())
+            .and_then(|name| fleet.connections.get(**name))
+        {
+            detection::require_known_machines(file, &self.hosts, &member.query::<Vec<_>>(&Question::Nodes)?)?;
+        }
+        let asked: Vec<_> = relocations
+            .into_iter()
+            .filter_map(|(name, relocation)| Some((fleet.connections.get(&name)?, relocation)))
+            .collect();
+        let plans = in_parallel(&asked, PARALLEL_QUERIES, |(host, relocation)| {
+            Ok((host.name.clone(), host.query(&Question::Move(MoveOrder::Plan(relocation.clone())))?))
+        });
+        let seen = FleetState { hosts: self.hosts.clone(), ..FleetState::default() };
+        Ok(Some(Moves { nodes: all(plans)?.into_iter().collect(), seen }))
+    }
+}
+
+impl Moves {
+    /// The moves as a plan for the user. The rest of the file is compared afterwards.
+    pub fn plan(&self) -> Plan {
+        let step = |(host, plan): (&String, &ReaddressPlan)| {
+            let relocation = plan.relocation();
+            let own = relocation.address.into_iter().flat_map(|new| {
+                let change = move |former: std::net::IpAddr| {
+                    Difference::new(
+                        Kind::Setting,
+                        "the address",
+                        Some(former.to_string()),
+                        Some(new.to_string()),
+                    )
+                };
+                relocation.former_addresses().into_iter().map(change)
+            });
+            Step {
+                changes: own.filter(|_| !plan.has_moved()).collect(),
+                ..Step::new(host, Action::Readdress)
+            }
+        };
+        let note = |(host, plan): (&String, &ReaddressPlan)| {
+            (!plan.of_others.is_empty()).then(|| Note {
+                host: Some(host.clone()),
+                field: "internalAddress".into(),
+                message: format!("these have a former address: {}", plan.of_others.join(", ")),
+                help: "change them yourself, and also DNS, load balancers, firewalls, and the kubeconfigs on other machines".into(),
+            })
+        };
+        Plan {
+            steps: self.nodes.iter().map(step).collect(),
+            notes: self.nodes.iter().filter_map(note).collect(),
+            hosts: self.seen.hosts.iter().map(|(name, (facts, _))| Basis::of(name, facts)).collect(),
+            ..Plan::default()
+        }
+    }
+
+    /// What the control-plane nodes could not check. Worker nodes have no right to see most of it.
+    pub fn warnings(&self) -> Vec<String> {
+        let of_control_planes = self.nodes.iter().filter(|(host, _)| self.has_control_plane(host));
+        of_control_planes
+            .flat_map(|(host, plan)| plan.warnings.iter().map(move |warning| format!("{host}: {warning}")))
+            .collect()
+    }
+
+    fn has_control_plane(&self, host: &str) -> bool {
+        self.seen.hosts.get(host).is_some_and(|(facts, _)| facts.is_control_plane)
+    }
+}

@@ -1,0 +1,213 @@
+//! The reasons to refuse a new address.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use cluster::api::address_moves::AddressMoves;
+use cluster::api::ip::Subnet;
+use cluster::artifacts::static_pod::Component;
+use cluster::kube::{ApiError, Client, ObjectPath, served_certificate};
+use cluster::ports::KUBELET_PORT;
+use host::Observe;
+use kubeadm::Context;
+use kubeadm::actions::etcd::member_host::{EtcdMemberHost, stored_members};
+use kubeadm::certs::kubelet_serving_certificate;
+use kubeadm::config::stored_config::StoredMaps;
+use kubeadm::observed::manifest::Manifest;
+use kubeadm::observed::this_node;
+use pki::Certificate;
+use serde_json::Value;
+
+use super::addresses::{NodeAddresses, socket_of};
+use super::error::ReaddressError;
+use super::note::Relocation;
+use super::objects::{self, addresses_of};
+use super::plan::{moved_client, responding_client};
+use crate::endpoint::{self, proxy};
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The ranges of the cluster: their name, the component and the argument that have them, and their field in `networking`.
+const RANGES: [(&str, Component, &str, &str); 2] = [
+    ("Pod", Component::KubeControllerManager, "cluster-cidr", "podSubnet"),
+    ("Service", Component::KubeApiServer, "service-cluster-ip-range", "serviceSubnet"),
+];
+
+/// Checks this node's new address. `client` is for an API server that responds. Returns warnings.
+pub(super) async fn check_address(
+    context: Context<'_>,
+    relocation: &Relocation,
+    found: &NodeAddresses,
+    client: Option<&Client>,
+) -> Result<Vec<String>, ReaddressError> {
+    let Some(new) = relocation.address else { return Ok(Vec::new()) };
+    let (host, former) = (context.host, relocation.former_addresses());
+    require_on_host(host, found, new)?;
+    if let Some(other) = former.iter().find(|address| address.is_ipv6() != new.is_ipv6()) {
+        return Err(other_family(*other, new));
+    }
+    if EtcdMemberHost::observe_any(host)?.is_some_and(|member| member.service().is_some()) {
+        let help = "move this host with the installer that has set up its etcd";
+        return Err(ReaddressError::refused(
+            "the etcd member of this host is a service, not a static Pod",
+            help,
+        ));
+    }
+    let mut warnings = check_ranges(host, &former, new, client).await?;
+    let name = this_node::name_without_server(host);
+    let mut others = other_members(host)?;
+    match other_nodes(client, &name).await {
+        Some(nodes) => others.extend(nodes),
+        None => warnings.push(format!(
+            "the other nodes cannot be listed from here, so make sure that none of them has {new}"
+        )),
+    }
+    if let Some((other, _)) = others.iter().find(|(_, address)| relocation.moves.successor(*address) == new) {
+        let help = "choose another address. To let nodes swap addresses, change these in a cluster file, and run `kubewright cluster apply`";
+        return Err(ReaddressError::refused(format!("{new} is the address of {other}"), help));
+    }
+    for address in former.iter().filter(|address| !found.of_host.contains(address)) {
+        refuse_clone(host, &name, *address).await?;
+    }
+    Ok(warnings)
+}
+
+pub(super) fn no_api_server() -> ReaddressError {
+    let help =
+        "if the API server has moved, first run here: kubewright node readdress NEW --from OLD --other-node";
+    ReaddressError::refused("this node does not reach its API server", help)
+}
+
+/// Fails unless the cluster is at the new addresses of other nodes. A control-plane node would publish a mistyped one.
+pub(super) async fn require_other_nodes(
+    context: Context<'_>,
+    relocation: &Relocation,
+    client: Option<&Client>,
+) -> Result<(), ReaddressError> {
+    let own = client.ok_or_else(|| {
+        ReaddressError::refused("no API server of the cluster responds", "find the cause: kubewright doctor")
+    })?;
+    let nodes = other_nodes(Some(own), "").await.unwrap_or_default();
+    for (from, to) in relocation.moves.pairs().filter(|(_, to)| Some(*to) != relocation.address) {
+        let is_of_node = nodes.iter().any(|(_, address)| *address == to);
+        if !is_of_node && !is_new_endpoint(context, &[(from, to)].into_iter().collect()).await {
+            return Err(ReaddressError::refused(
+                format!("no node has the address {to}"),
+                "check the address, and move that node first",
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a move changes the server in this node's kubeconfig to one that responds.
+async fn is_new_endpoint(context: Context<'_>, moves: &AddressMoves) -> bool {
+    endpoint::reaches(context).is_some_and(|server| moves.concerns(&server))
+        && moved_client(context, moves).await.is_some()
+}
+
+pub(super) fn other_family(former: IpAddr, new: IpAddr) -> ReaddressError {
+    let reason = format!("{new} is of another IP family than the node's address {former}");
+    ReaddressError::refused(reason, "choose an address of the same family")
+}
+
+pub(super) fn require_on_host(
+    host: &dyn Observe,
+    found: &NodeAddresses,
+    new: IpAddr,
+) -> Result<(), ReaddressError> {
+    if !found.of_host.contains(&new) {
+        let own = Vec::from_iter(found.of_host.iter().map(ToString::to_string)).join(", ");
+        let help = "give the host the address first, with the network settings of its distribution";
+        return Err(ReaddressError::refused(
+            format!("this host does not have the address {new}; it has {own}"),
+            help,
+        ));
+    }
+    if proxy::address(host).and_then(|it| it.parse::<SocketAddr>().ok()).is_some_and(|it| it.ip() == new) {
+        return Err(ReaddressError::refused(
+            format!("{new} is the virtual address of the cluster"),
+            "choose an address of this host alone",
+        ));
+    }
+    Ok(())
+}
+
+async fn check_ranges(
+    host: &dyn Observe,
+    former: &[IpAddr],
+    new: IpAddr,
+    client: Option<&Client>,
+) -> Result<Vec<String>, ReaddressError> {
+    let stored = async { StoredMaps::find(client?).await.ok()?.configuration().ok() };
+    let stored = stored.await.and_then(|stored| Some(yaml::parse(&stored.cluster).ok()?.root.to_json()));
+    let mut warnings = Vec::new();
+    for (name, component, argument, field) in RANGES {
+        let manifest = Manifest::read(host, component)?;
+        if manifest.is_none() && stored.is_none() {
+            warnings.push(format!(
+                "the cluster's {name} range cannot be read from here, so make sure that {new} is not in it"
+            ));
+        }
+        let given = manifest.as_ref().and_then(|manifest| manifest.argument(argument));
+        let ranges = given.or_else(|| stored.as_ref()?["networking"][field].as_str()).unwrap_or_default();
+        let has = |address: &IpAddr| {
+            Subnet::parse_list(ranges).unwrap_or_default().iter().any(|range| range.contains(*address))
+        };
+        let overlap = format!("{new} is in the cluster's {name} range {ranges}");
+        if has(&new) && !former.iter().any(has) {
+            return Err(ReaddressError::refused(overlap, "choose an address outside of that range"));
+        }
+        warnings.extend(has(&new).then(|| format!("{overlap}, as the former address was")));
+    }
+    Ok(warnings)
+}
+
+fn other_members(host: &dyn Observe) -> Result<Vec<(String, IpAddr)>, ReaddressError> {
+    let Some(own) = EtcdMemberHost::observe(host)? else { return Ok(Vec::new()) };
+
+    let others = stored_members(host, &own.directory).into_iter().filter(|member| member.name != own.name);
+    Ok(others
+        .filter_map(|member| {
+            Some((format!("the etcd member {}", member.title()), socket_of(member.peer_urls.first()?)?.ip()))
+        })
+        .collect())
+}
+
+/// `None` if they cannot be listed, as with the credentials of a kubelet.
+async fn other_nodes(client: Option<&Client>, own: &str) -> Option<Vec<(String, IpAddr)>> {
+    let addresses = |node: Value| {
+        let name = node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
+        let addresses = addresses_of(&node).into_iter().filter(|_| name != own);
+        addresses.map(|address| (format!("node {name}"), address)).collect::<Vec<_>>()
+    };
+    let path = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).ok()?;
+    client?.summarize(&path, None, addresses).await.ok()
+}
+
+/// Fails if this host's node runs at another address, or if that cannot be found out.
+pub async fn require_sole_kubelet(context: Context<'_>) -> Result<(), ReaddressError> {
+    let (found, name) = (NodeAddresses::observe(context.host)?, this_node::name_without_server(context.host));
+    let client =
+        responding_client(context, &found, &AddressMoves::default()).await.ok_or_else(no_api_server)?;
+    let reported = objects::reported_addresses(context, &client).await?;
+    for address in reported.into_iter().filter(|address| !found.of_host.contains(address)) {
+        refuse_clone(context.host, &name, address).await?;
+    }
+    Ok(())
+}
+
+/// Fails if the kubelet at a former address is this node's. The handshake shows no credentials.
+async fn refuse_clone(host: &dyn Observe, name: &str, address: IpAddr) -> Result<(), ReaddressError> {
+    let served = served_certificate(&address.to_string(), KUBELET_PORT, HANDSHAKE_TIMEOUT).await;
+    let Some(served) = served.ok().and_then(|der| Certificate::from_der(&der).ok()) else { return Ok(()) };
+    let has_own_key =
+        kubelet_serving_certificate(host)?.is_some_and(|own| own.public_key() == served.public_key());
+    if has_own_key || served.common_name() == format!("system:node:{name}") {
+        let help = "switch the other machine off for good. If it is to stay, disconnect this copy from the network, and reset it";
+        return Err(ReaddressError::refused(
+            format!("node {name} still runs at {address}, so this host is a copy of it"),
+            help,
+        ));
+    }
+    Ok(())
+}

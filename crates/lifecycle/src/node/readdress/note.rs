@@ -1,0 +1,110 @@
+//! The note of a move. It is written before the first change, and lets a killed run resume.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use cluster::api::address_moves::AddressMoves;
+use host::files::FileSpec;
+use kubeadm::Context;
+use kubeadm::certs::CertificateAddresses;
+use kubeadm::situation::names::READDRESS;
+use serde::{Deserialize, Serialize};
+
+use crate::node::NodeError;
+
+/// How far a move is. Each stage is noted when it is complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Stage {
+    /// The certificates are getting the new addresses beside the former ones.
+    Begun,
+    /// The files have the new addresses, and the kubelet was started with them.
+    Switched,
+    /// The node and its cluster use the new addresses. Only the certificates still have the former ones.
+    Moved,
+}
+
+/// What moves, as all nodes of a run know it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Relocation {
+    /// Tells this run from others with the same moves.
+    pub run: String,
+    /// All addresses that change, also those of other nodes.
+    pub moves: AddressMoves,
+    /// This node's new address, if it is one of those that move.
+    pub address: Option<IpAddr>,
+}
+
+impl Relocation {
+    /// The addresses that this node leaves.
+    pub fn former_addresses(&self) -> Vec<IpAddr> {
+        self.moves.pairs().filter(|(_, to)| Some(*to) == self.address).map(|(from, _)| from).collect()
+    }
+
+    /// Whether a host with these addresses still has one that its node leaves.
+    pub fn keeps_former_address(&self, of_host: &[IpAddr]) -> bool {
+        self.former_addresses().iter().any(|former| of_host.contains(former))
+    }
+}
+
+/// A move that has begun on this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct MoveNote {
+    pub relocation: Relocation,
+    pub stage: Stage,
+    /// The files that change, in this order.
+    pub(super) files: BTreeSet<PathBuf>,
+    /// In a swap: the last file whose change has begun, and the digest of its new content.
+    pub(super) last_rewritten: Option<(PathBuf, String)>,
+    /// The addresses that the certificates have in the end.
+    pub(super) certificates: CertificateAddresses,
+    /// The name and the new peer URL of the etcd member, if the host had lost its address when the move began.
+    pub(super) stopped_member: Option<(String, String)>,
+    /// Whether the kubelet gets `--node-ip`, because it would choose another address.
+    pub(super) adds_node_ip: bool,
+}
+
+fn path(context: Context<'_>) -> PathBuf {
+    context.state_directory.join(READDRESS)
+}
+
+impl MoveNote {
+    /// The note of a move that changes only these files.
+    pub(super) fn begin(relocation: Relocation, files: BTreeSet<PathBuf>) -> Self {
+        let certificates = CertificateAddresses::new();
+        Self {
+            relocation,
+            stage: Stage::Begun,
+            files,
+            last_rewritten: None,
+            certificates,
+            stopped_member: None,
+            adds_node_ip: false,
+        }
+    }
+
+    /// `None` if no move has begun.
+    pub fn load(context: Context<'_>) -> Result<Option<Self>, NodeError> {
+        let Some(text) = context.host.read(&path(context))? else { return Ok(None) };
+        serde_json::from_slice(&text)
+            .map_err(|e| NodeError::Notes { path: path(context), reason: e.to_string() })
+    }
+
+    pub(super) fn save(&self, context: Context<'_>) -> Result<(), NodeError> {
+        context.host.create_directories(context.state_directory, 0o700)?;
+        let text = serde_json::to_vec(self).unwrap_or_default();
+        Ok(context.host.write_file(&FileSpec::new(&path(context), 0o600, &text))?)
+    }
+
+    pub(super) fn reach(&mut self, context: Context<'_>, stage: Stage) -> Result<(), NodeError> {
+        self.stage = stage;
+        self.save(context)
+    }
+
+    pub(super) fn remove(context: Context<'_>) -> Result<(), NodeError> {
+        Ok(context.host.remove_file(&path(context)).map(drop)?)
+    }
+}

@@ -1,0 +1,199 @@
+//! The Node and the Pods of a node that has moved, and the objects of others that have a former address.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use cluster::api::address_moves::AddressMoves;
+use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
+use kubeadm::actions::node::drain::evict;
+use kubeadm::observed::node_object::{controller, internal_addresses, is_mirror, is_ready};
+use kubeadm::observed::this_node;
+use kubeadm::{Context, Event};
+use serde_json::{Value, json};
+
+use super::error::ReaddressError;
+use super::note::Relocation;
+use crate::endpoint::CONFIG_MAPS;
+use crate::node::NodeError;
+
+/// How long the kubelet may take to report its address, and Pods to come back.
+const TIMEOUT: Duration = Duration::from_secs(120);
+/// The kinds in which administrators write the addresses of nodes.
+const SEARCHED: [(&str, &str); 6] = [
+    ("v1", "ConfigMap"),
+    ("v1", "PersistentVolume"),
+    ("v1", "Service"),
+    ("apps/v1", "DaemonSet"),
+    ("apps/v1", "Deployment"),
+    ("apps/v1", "StatefulSet"),
+];
+
+/// The addresses in a Node.
+pub(super) fn addresses_of(node: &Value) -> Vec<IpAddr> {
+    internal_addresses(node).iter().filter_map(|address| address.parse().ok()).collect()
+}
+
+/// The addresses that the cluster knows of a kubelet that chooses by itself: in its Node, from Flannel, and in its Pods.
+pub(super) async fn reported_addresses(
+    context: Context<'_>,
+    client: &Client,
+) -> Result<Vec<IpAddr>, NodeError> {
+    let name = this_node::name_without_server(context.host);
+    let (node, pods) = tokio::try_join!(node(client, &name), on_host_network(client, &name))
+        .map_err(|source| NodeError::Api { context: "cannot read this node and its Pods".into(), source })?;
+    let of_flannel = &node["metadata"]["annotations"]["flannel.alpha.coreos.com/public-ip"];
+    let texts = pods.iter().map(|pod| &pod["status"]["podIP"]).chain([of_flannel]);
+    Ok(addresses_of(&node).into_iter().chain(texts.filter_map(|text| text.as_str()?.parse().ok())).collect())
+}
+
+async fn node(client: &Client, name: &str) -> Result<Value, ApiError> {
+    client.get(&ObjectPath::collection("v1", "Node", "")?.named(name)).await
+}
+
+/// Waits until the Node has an address of the host, and lets its Pods follow.
+pub(super) async fn follow_host(
+    context: Context<'_>,
+    client: &Client,
+    relocation: &Relocation,
+    of_host: &[IpAddr],
+) -> Result<(), ReaddressError> {
+    let (name, former) = (this_node::name_without_server(context.host), relocation.former_addresses());
+    let is_current = |address: &IpAddr| of_host.contains(address) && !former.contains(address);
+    let look = async || {
+        let found =
+            node(client, &name).await.map_err(ReaddressError::unconfirmed("its Node cannot be read"))?;
+        let reported = addresses_of(&found);
+        let what = match reported.first() {
+            Some(address)
+                if !reported.iter().any(|it| {
+                    is_current(it) && relocation.address.is_none_or(|new| new.is_ipv6() == it.is_ipv6())
+                }) || reported.iter().any(|it| former.contains(it)) =>
+            {
+                format!("its kubelet reports {address}")
+            }
+            _ if !is_ready(&found) && relocation.address.is_some() => "it is not ready".into(),
+            _ => return Ok(found),
+        };
+        Err(ReaddressError::Unconfirmed { what, source: None })
+    };
+    let node = Poll::local().retry(Deadline::after(TIMEOUT).told_to(&context.reporter), look).await?;
+    let stale = async {
+        if let Some(address) = relocation.address {
+            guide_flannel(client, &node, &former, address, relocation.keeps_former_address(of_host)).await?;
+        }
+        let is_stale = |pod: &Value| {
+            pod["status"]["podIP"].as_str().and_then(|it| it.parse().ok()).is_some_and(|it| !is_current(&it))
+        };
+        // A Pod may show the new address, and still use the one that it was started with.
+        let mut pods = on_host_network(client, &name).await?;
+        pods.retain(|pod| is_stale(pod) || (relocation.address.is_some() && !is_mirror(pod)));
+        Ok(pods)
+    };
+    replace_pods(context, client, &name, &stale.await.map_err(not_replaced)?).await
+}
+
+/// Tells Flannel which of the interface's addresses to use, if it has to choose or was told the former one.
+async fn guide_flannel(
+    client: &Client,
+    node: &Value,
+    former: &[IpAddr],
+    address: IpAddr,
+    has_both: bool,
+) -> Result<(), ApiError> {
+    let suffix = if address.is_ipv6() { "ipv6" } else { "ip" };
+    let [used, chosen] =
+        ["public", "node-public"].map(|name| format!("flannel.alpha.coreos.com/{name}-{suffix}"));
+    let is_former = |name: &str| {
+        let value = node["metadata"]["annotations"][name].as_str().and_then(|text| text.parse().ok());
+        value.is_some_and(|value| former.contains(&value))
+    };
+    if is_former(&chosen) || (has_both && is_former(&used)) {
+        let path = ObjectPath::collection("v1", "Node", "")?
+            .named(node["metadata"]["name"].as_str().unwrap_or_default());
+        client.patch_strategic(&path, &json!({ "metadata": { "annotations": { chosen: address } } })).await?;
+    }
+    Ok(())
+}
+
+/// The running Pods of a node that share its network.
+async fn on_host_network(client: &Client, node: &str) -> Result<Vec<Value>, ApiError> {
+    let selector = format!("fieldSelector=spec.nodeName={node}");
+    let runs = |pod: &Value| !matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed"));
+    let chosen = |pod: Value| (pod["spec"]["hostNetwork"] == true && runs(&pod)).then_some(pod);
+    client.summarize(&ObjectPath::collection("v1", "Pod", "")?, Some(&selector), chosen).await
+}
+
+fn namespace_and_name(object: &Value) -> [&str; 2] {
+    ["namespace", "name"].map(|field| object["metadata"][field].as_str().unwrap_or_default())
+}
+
+fn not_replaced(source: ApiError) -> ReaddressError {
+    ReaddressError::unconfirmed("its Pods cannot be replaced")(source)
+}
+
+/// Evicts Pods of a node that something creates again, and waits for those of DaemonSets.
+async fn replace_pods(
+    context: Context<'_>,
+    client: &Client,
+    node: &str,
+    pods: &[Value],
+) -> Result<(), ReaddressError> {
+    for pod in pods {
+        let [namespace, name] = namespace_and_name(pod);
+        let path =
+            ObjectPath::collection("v1", "Pod", namespace).map_err(|e| not_replaced(e.into()))?.named(name);
+        if is_mirror(pod) {
+            client.delete_at_once(&path).await.map_err(not_replaced)?;
+        } else if controller(pod).is_some() {
+            context.say(format!("Replacing Pod {namespace}/{name}"));
+            if let Some(reason) = evict(client, pod).await? {
+                context.tell(Event::warning(format!(
+                    "Pod {namespace}/{name} keeps the former address until you delete it: {reason}"
+                )));
+            }
+        } else {
+            context.tell(Event::warning(format!(
+                "Pod {namespace}/{name} has no controller, and keeps the former address; create it anew"
+            )));
+        }
+    }
+    let (deadline, mut poll) = (Deadline::after(TIMEOUT).told_to(&context.reporter), Poll::shared());
+    let mut awaited: Vec<&Value> =
+        pods.iter().filter(|pod| controller(pod).is_some_and(|it| it["kind"] == "DaemonSet")).collect();
+    while !awaited.is_empty() {
+        if !poll.pause(deadline).await {
+            context
+                .tell(Event::warning("not all replaced Pods are ready yet; to see why: kubewright doctor"));
+            break;
+        }
+        let present = on_host_network(client, node).await.map_err(not_replaced)?;
+        let replaces = |new: &Value, old: &Value| {
+            controller(new) == controller(old) && new["metadata"]["uid"] != old["metadata"]["uid"]
+        };
+        awaited.retain(|old| !present.iter().any(|new| replaces(new, old) && is_ready(new)));
+    }
+    Ok(())
+}
+
+/// The objects of others that have an address that no node has afterwards, as `Kind namespace/name`.
+pub(super) async fn of_others(client: &Client, moves: &AddressMoves) -> Result<Vec<String>, ApiError> {
+    let (moves, mut found) = (moves.given_up(), Vec::new());
+    for (version, kind) in SEARCHED {
+        let title = |object: Value| {
+            let [namespace, name] = namespace_and_name(&object);
+            let is_own = kind == "ConfigMap"
+                && (CONFIG_MAPS.contains(&(namespace, name)) || name.starts_with("kubewright-"));
+            let texts = object["data"]
+                .as_object()
+                .into_iter()
+                .flat_map(|data| data.values())
+                .filter_map(Value::as_str);
+            let has_address = moves.concerns(&object["spec"].to_string())
+                || texts.into_iter().any(|text| moves.concerns(text));
+            (has_address && !is_own)
+                .then(|| format!("{kind} {}", format!("{namespace}/{name}").trim_start_matches('/')))
+        };
+        found.extend(client.summarize(&ObjectPath::collection(version, kind, "")?, None, title).await?);
+    }
+    Ok(found)
+}
