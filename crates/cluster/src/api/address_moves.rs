@@ -86,6 +86,11 @@ impl AddressMoves {
         moved + text.get(copied..).unwrap_or_default()
     }
 
+    /// Whether a text has one of the new addresses.
+    pub fn is_target_in(&self, text: &str) -> bool {
+        addresses_in(text).into_iter().any(|(_, _, address)| self.leads_to(address))
+    }
+
     /// Whether [`Self::apply`] changes a text.
     pub fn concerns(&self, text: &str) -> bool {
         self.apply(text) != text

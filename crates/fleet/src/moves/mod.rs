@@ -20,7 +20,9 @@ use crate::question::Question;
 pub struct Moves {
     /// The part of each node, by host.
     nodes: BTreeMap<String, ReaddressPlan>,
-    /// The hosts, and the nodes of the cluster if it can be asked.
+    /// The name of the run, if it is a new one.
+    run: String,
+    /// The hosts as they were at the time of planning.
     pub seen: FleetState,
 }
 
@@ -28,7 +30,8 @@ impl Arrival<'_> {
     /// Finds and checks the moves that the file asks for, or that an earlier run has begun. Changes nothing.
     pub fn moves(&self) -> Result<Option<Moves>, FleetError> {
         let (fleet, file) = (&self.fleet, self.fleet.file);
-        let relocations = detection::relocations(file, &self.hosts, &jiff::Timestamp::now().to_string())?;
+        let run = jiff::Timestamp::now().to_string();
+        let relocations = detection::relocations(file, &self.hosts, &run)?;
         if relocations.is_empty() {
             return Ok(None);
         }
@@ -60,7 +63,7 @@ impl Arrival<'_> {
             Ok((host.name.clone(), host.query(&Question::Move(MoveOrder::Plan(relocation.clone())))?))
         });
         let seen = FleetState { hosts: self.hosts.clone(), ..FleetState::default() };
-        Ok(Some(Moves { nodes: all(plans)?.into_iter().collect(), seen }))
+        Ok(Some(Moves { nodes: all(plans)?.into_iter().collect(), run, seen }))
     }
 }
 

@@ -3,7 +3,7 @@
 use lifecycle::node::readdress::{MoveOrder, PeerUrls};
 use serde::de::DeserializeOwned;
 
-use super::Moves;
+use super::{Moves, detection};
 use crate::FleetError;
 use crate::hosts::{Fleet, PARALLEL_QUERIES, all};
 use crate::parallel::in_parallel;
@@ -18,6 +18,7 @@ impl Fleet<'_> {
         moves: &Moves,
         on_event: &(dyn Fn(&str, HostEvent<'_>) + Sync),
     ) -> Result<Vec<String>, FleetError> {
+        self.require_unchanged(moves)?;
         let hosts: Vec<&str> = moves.nodes.keys().map(String::as_str).collect();
         let (mut control_planes, workers): (Vec<&str>, Vec<&str>) =
             hosts.iter().partition(|host| moves.has_control_plane(host));
@@ -93,6 +94,14 @@ impl Fleet<'_> {
             on_event(host, HostEvent::Done(Action::Readdress));
         }
         Ok(left)
+    }
+
+    /// Fails if another run has moved nodes since the plan was made. Waits for what a killed run has left running.
+    fn require_unchanged(&self, moves: &Moves) -> Result<(), FleetError> {
+        let now = detection::relocations(self.file, &self.facts(|_, _| {})?, &moves.run)?;
+        let changed = moves.nodes.iter().filter(|(host, plan)| now.get(*host) != Some(plan.relocation()));
+        let hosts: Vec<String> = changed.map(|(host, _)| host.clone()).collect();
+        if hosts.is_empty() { Ok(()) } else { Err(FleetError::Stale { hosts }) }
     }
 
     /// Starts members that no longer find each other, and corrects etcd's member list through detours.

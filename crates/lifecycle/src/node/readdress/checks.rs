@@ -32,12 +32,14 @@ const RANGES: [(&str, Component, &str, &str); 2] = [
     ("Service", Component::KubeApiServer, "service-cluster-ip-range", "serviceSubnet"),
 ];
 
-/// Checks this node's new address. `client` is for an API server that responds. Returns warnings.
+/// Checks this node's new address. `client` is for an API server that responds. Returns warnings. Unless the node `is_alone`, the
+/// cluster file has been compared with the other nodes.
 pub(super) async fn check_address(
     context: Context<'_>,
     relocation: &Relocation,
     found: &NodeAddresses,
     client: Option<&Client>,
+    is_alone: bool,
 ) -> Result<Vec<String>, ReaddressError> {
     let Some(new) = relocation.address else { return Ok(Vec::new()) };
     let (host, former) = (context.host, relocation.former_addresses());
@@ -57,6 +59,7 @@ pub(super) async fn check_address(
     let mut others = other_members(host)?;
     match other_nodes(client, &name).await {
         Some(nodes) => others.extend(nodes),
+        None if !is_alone => {}
         None => warnings.push(format!(
             "the other nodes cannot be listed from here, so make sure that none of them has {new}"
         )),

@@ -44,7 +44,7 @@ pub use orders::MoveOrder;
 pub use plan::{ReaddressPlan, plan_move};
 pub use request::{ReaddressRequest, relocation_of};
 
-use super::drift::own_changes;
+use super::drift::{Edit, own_changes};
 use super::own_settings::{NODE_IP, set_argument};
 use crate::endpoint::{self, proxy};
 use crate::kubelet_serving::forget_addresses;
@@ -105,12 +105,11 @@ pub struct Move<'a> {
 impl<'a> Move<'a> {
     /// Notes the move, and adds the new addresses to the certificates.
     pub async fn begin(context: Context<'a>, plan: &ReaddressPlan) -> Result<Self, ReaddressError> {
-        let this = Self {
-            context,
-            permit: Permit::on_host(context, Operation::Readdress)?,
-            is_healthy: false,
-            note: plan.note.clone(),
-        };
+        let permit = Permit::on_host(context, Operation::Readdress)?;
+        // A killed run may have got further since the plan was made.
+        let present = MoveNote::load(context)?.filter(|note| note.relocation == plan.note.relocation);
+        let this =
+            Self { context, permit, note: present.unwrap_or_else(|| plan.note.clone()), is_healthy: false };
         if this.note.stage != Stage::Begun {
             return Ok(this);
         }
@@ -231,7 +230,13 @@ impl<'a> Move<'a> {
             (&self.note.relocation, this_node::name_without_server(host));
         let mut of_others = Vec::new();
         if has_control_plane {
-            let edits_of_others = own_changes::begin(context).await;
+            // Another node of this run may have changed the objects already.
+            let is_moved = |edit: &Edit| {
+                !edit.is_of_host() && edit.to.as_deref().is_some_and(|to| moves.is_target_in(to))
+            };
+            let edits_of_others = own_changes::begin(context)
+                .await
+                .map(|edits| edits.into_iter().filter(|edit| !is_moved(edit)).collect());
             let follow = async |client: &_| {
                 endpoint::follow_moves(client, moves, run).await?;
                 if address.is_some() {

@@ -108,3 +108,23 @@ impl MoveNote {
         Ok(context.host.remove_file(&path(context)).map(drop)?)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::fake_host::FakeHost;
+    use kubeadm::testbed::{Testbed, stored};
+
+    use super::*;
+
+    #[test]
+    fn a_note_of_version_1_opens() {
+        let mut machine = FakeHost::ready();
+        machine.file("/var/lib/kubewright/readdress.json", stored("readdress/readdress.json"));
+        let note = Testbed::new(machine).run(async |context| MoveNote::load(context)).0.unwrap().unwrap();
+        assert_eq!(note.relocation.moves.to_string(), "10.213.0.13 to 10.213.0.23");
+        assert_eq!(
+            (note.stage, note.files.len(), note.certificates.len(), note.adds_node_ip),
+            (Stage::Switched, 5, 3, true)
+        );
+    }
+}

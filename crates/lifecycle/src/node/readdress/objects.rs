@@ -65,9 +65,7 @@ pub(super) async fn follow_host(
         let reported = addresses_of(&found);
         let what = match reported.first() {
             Some(address)
-                if !reported.iter().any(|it| {
-                    is_current(it) && relocation.address.is_none_or(|new| new.is_ipv6() == it.is_ipv6())
-                }) || reported.iter().any(|it| former.contains(it)) =>
+                if !reported.iter().any(is_current) || reported.iter().any(|it| former.contains(it)) =>
             {
                 format!("its kubelet reports {address}")
             }
@@ -77,6 +75,13 @@ pub(super) async fn follow_host(
         Err(ReaddressError::Unconfirmed { what, source: None })
     };
     let node = Poll::local().retry(Deadline::after(TIMEOUT).told_to(&context.reporter), look).await?;
+    if let (Some(new), Some(reported)) = (relocation.address, addresses_of(&node).first())
+        && !addresses_of(&node).contains(&new)
+    {
+        context.tell(Event::warning(format!(
+            "the kubelet uses {reported}; if it is to use {new}, give it that as --node-ip"
+        )));
+    }
     let stale = async {
         if let Some(address) = relocation.address {
             guide_flannel(client, &node, &former, address, relocation.keeps_former_address(of_host)).await?;

@@ -159,7 +159,7 @@ pub async fn plan_move(
     let mut warnings = Vec::new();
     // During a swap, the cluster may list new addresses already, which the checks would take for former ones.
     if resumed.is_none() {
-        warnings = checks::check_address(context, &relocation, &found, client.as_ref()).await?;
+        warnings = checks::check_address(context, &relocation, &found, client.as_ref(), is_alone).await?;
         if is_alone
             && has_control_plane
             && found.lost().next().is_none()
