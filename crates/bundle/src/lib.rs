@@ -21,7 +21,7 @@ pub use collect::files_below;
 pub use error::BundleError;
 pub use frame::digest;
 pub use image::{ArchivedImage, IMAGE_TABLE_BYTES, archived_images};
-pub use manifest::{CONFORMANCE, Entry, IMAGES, Manifest, ROOT};
+pub use manifest::{CONFORMANCE, Entry, IMAGES, Manifest, ROOT, image_path};
 pub use read::{Bundle, Verified};
 pub use write::{Content, Source, create, write};
 

@@ -60,6 +60,17 @@ impl Entry {
     }
 }
 
+/// The path for the archive of an image. A reference that is too long for it, as one with a digest, is cut and gets a checksum.
+pub fn image_path(reference: &str) -> String {
+    const KEPT_BYTES: usize = 70;
+    let path = reference.replace(':', "/");
+    if IMAGES.len() + path.len() + ".tar".len() <= MAX_PATH_BYTES {
+        return format!("{IMAGES}{path}.tar");
+    }
+    let begin = path.get(..KEPT_BYTES).unwrap_or_default().trim_end_matches('/');
+    format!("{IMAGES}{begin}-{}.tar", frame::digest(reference.as_bytes()).get(..16).unwrap_or_default())
+}
+
 impl Manifest {
     /// Creates and validates a manifest. `files` may be in any order.
     pub fn new(

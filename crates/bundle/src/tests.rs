@@ -245,3 +245,11 @@ fn hostile_archives_are_none() {
     refused("an ordinary archive", [special("a", Kind::Regular, ""), END.to_vec()].concat());
     refused("a manifest without end", frame::header(MANIFEST, 0o644, 1 << 40).unwrap().to_vec());
 }
+
+#[test]
+fn images_with_digests_get_paths_that_fit_and_differ() {
+    let path =
+        |last: u8| crate::image_path(&format!("registry.k8s.io/ingress-nginx/controller@sha256:{last:064}"));
+    assert!(path(1).len() <= 100 && path(1) != path(2), "{}", path(1));
+    assert_eq!(crate::image_path("registry.k8s.io/pause:3.10"), "images/registry.k8s.io/pause/3.10.tar");
+}

@@ -315,7 +315,7 @@ fn of_components(set: &ComponentSet) -> Result<Vec<Content>, BundleError> {
 
 /// The archive of an image, named after it.
 fn image_archive(reference: &str, source: Source) -> Content {
-    Content { path: format!("{IMAGES}{}.tar", reference.replace(':', "/")), mode: 0o644, source }
+    Content { path: bundle::image_path(reference), mode: 0o644, source }
 }
 
 fn of_directory(directory: &Path) -> Result<Vec<Content>, BundleError> {
