@@ -18,7 +18,7 @@ struct Remains {
     interfaces: &'static [&'static str],
     /// The socket of an agent. If it still listens, Kubernetes has not started it.
     socket: Option<&'static str>,
-    /// The prefixes of the names of its firewall chains and IP sets.
+    /// The prefixes of the names of its firewall chains and IP sets, and of the comments of its rules.
     prefixes: &'static [&'static str],
     mount: &'static str,
     /// Directories with pinned BPF programs and state, each with the prefix of the plugin's entries.
@@ -47,7 +47,7 @@ const PLUGINS: [Remains; 2] = [
         configurations: &["10-calico.conflist", "calico-kubeconfig"],
         interfaces: &["vxlan.calico", "vxlan-v6.calico", "wireguard.cali", "wg-v6.cali"],
         socket: None,
-        prefixes: &["cali-", "cali40", "cali60"],
+        prefixes: &["cali-", "cali:", "cali40", "cali60"],
         mount: "/run/calico/cgroup",
         entries: &[("/var/lib/calico", "nodename")],
         rest: "Its routes, the interface tunl0, and its eBPF and nftables data planes stay; reboot before this host gets another Pod network.",

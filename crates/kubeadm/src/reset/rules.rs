@@ -57,8 +57,8 @@ fn means_no_rules(filter: PacketFilter, error: &HostError) -> bool {
         }
 }
 
-/// The input for `iptables-restore --noflush` that removes the chains and all jumps to them, given the output of
-/// `iptables-save`.
+/// The input for `iptables-restore --noflush` that removes the chains, all jumps to them, and the rules whose comments have
+/// their prefixes, given the output of `iptables-save`.
 fn without_chains(listed: &str, prefixes: &[&str]) -> String {
     let mut changes = String::new();
     for table in listed.split("\nCOMMIT") {
@@ -76,7 +76,8 @@ fn without_chains(listed: &str, prefixes: &[&str]) -> String {
         let leads = |rule: &&str| {
             let target = rule.rsplit_once(" -j ").and_then(|(_, target)| target.split(' ').next());
             let chain = rule.split(' ').next().unwrap_or_default();
-            !chains.contains(&chain) && target.is_some_and(|target| chains.contains(&target))
+            let is_marked = prefixes.iter().any(|prefix| rule.contains(&format!("--comment \"{prefix}")));
+            !chains.contains(&chain) && (is_marked || target.is_some_and(|target| chains.contains(&target)))
         };
         let rules = lines().filter_map(|line| line.strip_prefix("-A ")).filter(leads);
         changes.push_str(&format!("*{name}\n"));
@@ -129,6 +130,14 @@ mod tests {
         let listed = format!("*nat\n:CNI-1 - [0:0]\n:CNI-2 - [0:0]\n{own}{other}COMMIT\n");
         let expected = "*nat\n:CNI-1 - [0:0]\n-D POSTROUTING -s 10.244.0.3/32 -j CNI-1\n-X CNI-1\nCOMMIT\n";
         assert_eq!(without_chains(&listed, &[CHAINS]), expected);
+    }
+
+    #[test]
+    fn the_rules_by_which_calico_accepts_all_forwarded_packets_go() {
+        let rule = "FORWARD -m comment --comment \"cali:S93h\" -m mark --mark 0x10000/0x10000 -j ACCEPT";
+        let listed = format!("*filter\n:cali-FORWARD - [0:0]\n-A {rule}\n-A FORWARD -j DROP\nCOMMIT\n");
+        let expected = format!("*filter\n:cali-FORWARD - [0:0]\n-D {rule}\n-X cali-FORWARD\nCOMMIT\n");
+        assert_eq!(without_chains(&listed, &["cali-", "cali:"]), expected);
     }
 
     #[test]
