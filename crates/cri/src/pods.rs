@@ -1,6 +1,7 @@
 //! Listing, stopping and removing Pod sandboxes and containers.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use crate::connection::limited;
@@ -10,6 +11,8 @@ use crate::v1;
 use crate::v1::runtime_service_client::RuntimeServiceClient as Client;
 
 const REMOVE_ATTEMPTS: usize = 5;
+/// In the first attempt to remove a Pod, each call may take so many times its timeout.
+const FIRST_ATTEMPT_FACTOR: u32 = 10;
 
 /// A Pod sandbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,24 +70,28 @@ impl Runtime {
 
     /// Stops and removes a Pod sandbox with its containers, with as many attempts as kubeadm makes.
     pub async fn remove_pod(&self, id: &str) -> Result<(), Error> {
+        // A timeout kills the network plugin, and Calico releases the addresses of a host's Pods one after the other.
+        let first_limit = AtomicU32::new(FIRST_ATTEMPT_FACTOR);
         attempts(REMOVE_ATTEMPTS, async || {
-            self.stop_pod_sandbox(id).await?;
-            self.remove_pod_sandbox(id).await
+            let limit = self.limits.call.saturating_mul(first_limit.swap(1, Ordering::Relaxed));
+            self.stop_pod_sandbox(id, limit).await?;
+            self.remove_pod_sandbox(id, limit).await
         })
         .await
     }
 
     /// Stops a Pod sandbox and its containers. Stopping one that is not running is not an error.
-    pub async fn stop_pod_sandbox(&self, id: &str) -> Result<(), Error> {
+    pub async fn stop_pod_sandbox(&self, id: &str, limit: Duration) -> Result<(), Error> {
         let request = v1::StopPodSandboxRequest { pod_sandbox_id: id.into() };
-        self.within(Call::StopPod(id.into()), &self.runtime, Client::stop_pod_sandbox, request).await?;
+        limited((Call::StopPod(id.into()), limit), &self.runtime, Client::stop_pod_sandbox, request).await?;
         Ok(())
     }
 
     /// Removes a Pod sandbox and its containers. Removing one that does not exist is not an error.
-    pub async fn remove_pod_sandbox(&self, id: &str) -> Result<(), Error> {
+    pub async fn remove_pod_sandbox(&self, id: &str, limit: Duration) -> Result<(), Error> {
         let request = v1::RemovePodSandboxRequest { pod_sandbox_id: id.into() };
-        self.within(Call::RemovePod(id.into()), &self.runtime, Client::remove_pod_sandbox, request).await?;
+        limited((Call::RemovePod(id.into()), limit), &self.runtime, Client::remove_pod_sandbox, request)
+            .await?;
         Ok(())
     }
 

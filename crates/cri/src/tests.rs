@@ -273,7 +273,7 @@ async fn the_runtime_is_told_how_long_a_call_may_take() {
     fake.on("RuntimeService/StopContainer", Answer::message(&v1::StopContainerResponse {}));
     fake.on("ImageService/PullImage", Answer::message(&v1::PullImageResponse { image_ref: "a".into() }));
     let runtime = Runtime::connect(&fake.endpoint(), Limits::default()).await.unwrap();
-    runtime.stop_pod_sandbox("a1").await.unwrap();
+    runtime.stop_pod_sandbox("a1", Limits::default().call).await.unwrap();
     runtime.stop_container("b1", Duration::from_secs(10)).await.unwrap();
     runtime.pull_image("pause").await.unwrap();
     assert_eq!(fake.deadlines(), ["2000000u", "130000m", "3600000m"]);
