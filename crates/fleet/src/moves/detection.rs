@@ -163,6 +163,9 @@ fn objection(
     if let Some(name) = facts.node.as_ref().filter(|name| **name != host.name) {
         return Some(format!("its address leads to node {name}; correct the address in the file"));
     }
+    if let Some(error) = &facts.addresses_error {
+        return Some(format!("its addresses are unknown: {error}; run `kubewright doctor` there"));
+    }
     if !is_of_cluster(file, hosts, facts) {
         return Some("it is a node of another cluster; correct its address in the file".into());
     }
@@ -266,6 +269,13 @@ mod tests {
                 .unwrap_err()
                 .contains("it has lost the address 10.0.0.1")
         );
+    }
+
+    #[test]
+    fn nothing_moves_while_the_addresses_of_a_node_are_unknown() {
+        let mut hosts: BTreeMap<String, Dated> = [node("cp1", 1, &[9]), node("cp2", 2, &[2])].into();
+        hosts.get_mut("cp2").unwrap().0.addresses_error = Some("a damaged note".into());
+        assert!(told("state: present", &hosts).unwrap_err().contains("unknown: a damaged note"));
     }
 
     #[test]

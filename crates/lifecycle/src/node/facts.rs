@@ -58,6 +58,9 @@ pub struct HostFacts {
     /// The change of addresses that has begun on the machine, and how far it is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub moving: Option<(Relocation, Stage)>,
+    /// Why `addresses` or `moving` could not be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub addresses_error: Option<String>,
     /// The address of the local API server, such as `10.0.0.1:6443`.
     pub endpoint: Option<String>,
     /// The address at which this machine reaches its cluster.
@@ -137,6 +140,8 @@ impl HostFacts {
         };
         let manifest = Manifest::read(host, Component::KubeApiServer).ok().flatten();
         let proxy = proxy::address(host);
+        let addresses = NodeAddresses::observe(host).map_err(|error| error.to_string());
+        let note = MoveNote::load(context).map_err(|error| error.to_string());
         Self {
             identity: facts::identity(host).into_iter().chain(machine).collect(),
             clock: context.clock.now().as_second(),
@@ -144,8 +149,9 @@ impl HostFacts {
             authority: authorities.next(),
             former_authorities: authorities.collect(),
             address: address(host),
-            addresses: NodeAddresses::observe(host).unwrap_or_default(),
-            moving: MoveNote::load(context).ok().flatten().map(|note| (note.relocation, note.stage)),
+            addresses_error: addresses.as_ref().err().or(note.as_ref().err()).cloned(),
+            addresses: addresses.unwrap_or_default(),
+            moving: note.ok().flatten().map(|note| (note.relocation, note.stage)),
             endpoint: this_node::api_server_endpoint(host).map(|endpoint| {
                 cluster::api::endpoint::join_host_port(
                     &endpoint.advertise_address,
