@@ -173,6 +173,11 @@ pub(crate) fn files(context: Context<'_>) -> [PathBuf; 2] {
     [settings::SETTINGS.into(), known::path(context)]
 }
 
+/// The API servers that this node's proxy knows, as `host:port`.
+pub(crate) fn servers(context: Context<'_>) -> Result<Vec<String>, EndpointError> {
+    Ok(known::addresses(context)?.into_iter().map(|server| server.address.to_string()).collect())
+}
+
 /// The API server in the kubelet's kubeconfig.
 fn own_server(context: Context<'_>) -> Option<String> {
     server(&read(context, Path::new(KUBELET_KUBECONFIG)).ok()?)

@@ -54,6 +54,9 @@ pub(super) async fn check_address(
             help,
         ));
     }
+    if is_alone && !this_node::has_control_plane(host) {
+        former.iter().try_for_each(|address| refuse_api_server(context, *address, new))?;
+    }
     let mut warnings = check_ranges(host, &former, new, client).await?;
     let name = this_node::name_without_server(host);
     let mut others = other_members(host)?;
@@ -72,6 +75,17 @@ pub(super) async fn check_address(
         refuse_clone(host, &name, *address).await?;
     }
     Ok(warnings)
+}
+
+/// Fails if a worker node would replace the address of an API server with its own.
+fn refuse_api_server(context: Context<'_>, former: IpAddr, new: IpAddr) -> Result<(), ReaddressError> {
+    let moves: AddressMoves = [(former, new)].into_iter().collect();
+    if !proxy::servers(context)?.into_iter().chain(endpoint::reaches(context)).any(|server| moves.concerns(&server)) {
+        return Ok(());
+    }
+    let help = "name this node's own former address with --from. If an API server has taken that, change the addresses in a cluster \
+                file, and run `kubewright cluster apply`";
+    Err(ReaddressError::refused(format!("{former} is the address of an API server"), help))
 }
 
 pub(super) fn no_api_server() -> ReaddressError {
