@@ -9,7 +9,7 @@ use lifecycle::node::readdress::{MoveOrder, ReaddressPlan};
 
 use crate::FleetError;
 use crate::drift::{Difference, Kind};
-use crate::file::Role;
+use crate::file::{HostSpec, Role, State};
 use crate::hosts::{Arrival, PARALLEL_QUERIES, all};
 use crate::parallel::in_parallel;
 use crate::plan::{Action, Basis, FleetState, Note, Plan, Step};
@@ -35,9 +35,12 @@ impl Arrival<'_> {
         if relocations.is_empty() {
             return Ok(None);
         }
-        let unreached = self.errors.iter().filter(|(host, _)| host.state == crate::file::State::Present);
-        let faults: Vec<_> =
-            unreached.map(|(host, error)| detection::fault(host, error.to_string())).collect();
+        let unreached = self.errors.iter().filter(|(host, _)| host.state == State::Present);
+        let reasons = |(host, error): &(&HostSpec, FleetError)| match error {
+            FleetError::Unreachable { faults, .. } => faults.clone(),
+            other => vec![detection::fault(host, other.to_string())],
+        };
+        let faults: Vec<_> = unreached.flat_map(reasons).collect();
         if !faults.is_empty() {
             let help = "addresses change only while all hosts can be reached. If `ssh` knows a host by its former address, give it \
                         ssh.options: {HostKeyAlias: FORMER-ADDRESS}";
