@@ -1,5 +1,6 @@
 //! The closed list of commands that change a host. Commands that start and stop services are in `service`.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -14,6 +15,8 @@ pub enum Action<'a> {
     /// Applies a set of changes to the packet filter. Changes to rules are applied all together or not at all.
     ChangeRules(PacketFilter, &'a str),
     RemoveInterface(&'a str),
+    /// Aborts the TCP connections that have this local address. Listeners stay.
+    CloseConnections(IpAddr),
     /// Loads a kernel module.
     LoadModule(&'a str),
     /// Sets a sysctl until the next boot.
@@ -164,6 +167,10 @@ impl Action<'_> {
         match self {
             Self::ChangeRules(filter, _) => filter.change(),
             Self::RemoveInterface(name) => Invocation::new("ip", &["link", "delete", "dev", name]),
+            Self::CloseConnections(address) => {
+                let local = if address.is_ipv6() { format!("[{address}]") } else { address.to_string() };
+                Invocation::new("ss", &["--kill", "--tcp", "--numeric", "src", &local])
+            }
             Self::LoadModule(name) => Invocation::new("modprobe", &[name]),
             Self::SetParameter { name, value } => {
                 Invocation::new("sysctl", &["--write", &format!("{name}={value}")])
