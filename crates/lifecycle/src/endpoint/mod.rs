@@ -24,7 +24,7 @@ mod set;
 pub use check::{EndpointCheck, EndpointState, check};
 pub use error::EndpointError;
 pub use forget::{Forgotten, forget};
-pub(crate) use moved::{CONFIG_MAPS, follow_moves};
+pub(crate) use moved::{CONFIG_MAPS, follow_moves, note_moved_endpoint};
 pub use outside::kubeconfig_for_others;
 pub(crate) use reached::reaches;
 pub(crate) use restored::reconcile;

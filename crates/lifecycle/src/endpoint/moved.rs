@@ -6,10 +6,13 @@ use cluster::artifacts::cluster_info::{CLUSTER_INFO, KUBECONFIG_KEY};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::object::{KUBE_PUBLIC, KUBE_SYSTEM};
 use cluster::kube::{ApiError, Client, ObjectPath};
+use kubeadm::Context;
+use kubeadm::observed::this_node;
 use serde_json::Value;
 
+use super::followers::note_follower;
 use super::published::{KUBE_PROXY, KUBE_PROXY_KUBECONFIG, restart_kube_proxy};
-use super::reached::server;
+use super::reached::{reaches, server};
 
 /// The ConfigMaps of kubeadm and Kubewright that may have a node's address, each with its namespace.
 pub(crate) const CONFIG_MAPS: [(&str, &str); 5] = [
@@ -42,6 +45,20 @@ pub(crate) async fn follow_moves(client: &Client, moves: &AddressMoves, run: &st
         }
     }
     Ok(())
+}
+
+/// Notes on a worker's Node that it uses the endpoint at a new address. Otherwise, `endpoint forget` could take that one away.
+pub(crate) async fn note_moved_endpoint(
+    context: Context<'_>,
+    client: &Client,
+    moves: &AddressMoves,
+) -> Result<(), ApiError> {
+    match reaches(context).and_then(|server| parse_host_port(&server).ok()) {
+        Some((host, _)) if moves.is_target_in(&host) => {
+            note_follower(client, &this_node::name_without_server(context.host), &host).await
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Returns whether the ConfigMap has changed.

@@ -80,7 +80,11 @@ pub(super) async fn check_address(
 /// Fails if a worker node would replace the address of an API server with its own.
 fn refuse_api_server(context: Context<'_>, former: IpAddr, new: IpAddr) -> Result<(), ReaddressError> {
     let moves: AddressMoves = [(former, new)].into_iter().collect();
-    if !proxy::servers(context)?.into_iter().chain(endpoint::reaches(context)).any(|server| moves.concerns(&server)) {
+    if !proxy::servers(context)?
+        .into_iter()
+        .chain(endpoint::reaches(context))
+        .any(|server| moves.concerns(&server))
+    {
         return Ok(());
     }
     let help = "name this node's own former address with --from. If an API server has taken that, change the addresses in a cluster \

@@ -15,6 +15,7 @@ mod orders;
 mod plan;
 mod request;
 
+use std::net::IpAddr;
 use std::path::Path;
 
 use cluster::api::address_moves::AddressMoves;
@@ -22,6 +23,8 @@ use cluster::api::internal::Timeouts;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::{ApiError, Client, Deadline, Poll};
+use host::Diagnostic;
+use host::action::Action;
 use host::service::ServiceAction;
 use kubeadm::actions::cluster::api::ApiAccess;
 use kubeadm::actions::components::disruption::{Disruption, Outage};
@@ -255,6 +258,9 @@ impl<'a> Move<'a> {
             of_others = followed
                 .map_err(ReaddressError::unconfirmed("the cluster's ConfigMaps cannot be changed"))?;
             own_changes::end(context, edits_of_others).await;
+        } else {
+            let noted = endpoint::note_moved_endpoint(context, &client, moves).await;
+            noted.map_err(ReaddressError::unconfirmed("its Node cannot be annotated"))?;
         }
         match found.lost().next() {
             None => objects::follow_host(context, &client, &self.note.relocation, &found.of_host).await?,
@@ -280,9 +286,10 @@ impl<'a> Move<'a> {
             self.note.relocation.former_addresses().into_iter().find(|former| found.of_host.contains(former));
         if let Some(former) = kept.filter(|_| !self.note.certificates.is_empty()) {
             return Ok(Some(format!(
-                "The certificates keep {former} while the host has it. Remove it from the host, and run the command again."
+                "The certificates keep {former} while the host has it. Remove it from the host, and run the command again at once."
             )));
         }
+        self.close_dead_connections(&found.of_host);
         let left = NodeCertificates::load(context, !self.note.certificates.is_empty())
             .await?
             .set(&self.note.certificates)?;
@@ -295,5 +302,17 @@ impl<'a> Move<'a> {
         }
         MoveNote::remove(context)?;
         Ok(None)
+    }
+
+    /// Connections from an address that the host has lost hang until TCP gives up. So long, etcd does not hear its peers.
+    fn close_dead_connections(&self, of_host: &[IpAddr]) {
+        for former in self.note.relocation.former_addresses().into_iter().filter(|it| !of_host.contains(it)) {
+            if let Err(error) = self.context.host.act(Action::CloseConnections(former)) {
+                let cause = Diagnostic::of(&error).one_line();
+                self.context.tell(Event::warning(format!(
+                    "connections from {former} may hang for three minutes: {cause}"
+                )));
+            }
+        }
     }
 }
