@@ -19,7 +19,7 @@ use crate::actions::components::disruption::Disruption;
 use crate::actions::etcd::founding::found_no_cluster;
 use crate::actions::host::system_users;
 use crate::actions::kubelet::{self, service};
-use crate::actions::node::sandboxes::{self, Needed};
+use crate::actions::node::sandboxes::{self, Needed, SandboxError};
 use crate::context::event::Notice;
 use crate::control_plane::hardened;
 use crate::observed::restored;
@@ -87,16 +87,7 @@ impl Interpreter for Cleaner<'_> {
             ResetChange::EmptyEtcd { directory } => self.remove_etcd_data(directory).await?,
             ResetChange::StopKubelet => self.stop_kubelet(host),
             ResetChange::UnmountBelow { directory, flags } => self.unmount_below(directory, *flags)?,
-            ResetChange::RemovePods { cri_socket } => {
-                let failure = match Disruption::exempt(&self.permit) {
-                    Ok(it) => sandboxes::remove_all(&it, cri_socket, Limits::default(), Needed::End)
-                        .await
-                        .err()
-                        .map(|e| e.to_string()),
-                    Err(e) => Some(e.to_string()),
-                };
-                self.warn_of("cleanupnode.go:105", "Failed to remove containers", failure);
-            }
+            ResetChange::RemovePods { cri_socket } => self.remove_pods(cri_socket).await,
             ResetChange::Empty { directory, only } => {
                 let failure = self.empty(directory, *only).err();
                 let what = format!("Failed to delete contents of {directory:?} directory");
@@ -181,6 +172,25 @@ impl Cleaner<'_> {
             unmounted => unmounted?,
         }
         Ok(())
+    }
+
+    async fn remove_pods(&mut self, cri_socket: &str) {
+        let failure = match Disruption::exempt(&self.permit) {
+            Ok(it) => match sandboxes::remove_all(&it, cri_socket, Limits::default(), Needed::End).await {
+                // Another run could not do more, because the cluster is gone for this host.
+                Err(SandboxError::Unreleased(pods)) if self.context.does(Difference::FailsIfIncomplete) => {
+                    let message = format!(
+                        "The network plugin has not released {} stopped Pods, as happens without an API server. Their containers are \
+                         gone, and the next kubelet on this host removes the rest",
+                        pods.len()
+                    );
+                    return self.mention(OWN, message);
+                }
+                removed => removed.err().map(|e| e.to_string()),
+            },
+            Err(e) => Some(e.to_string()),
+        };
+        self.warn_of("cleanupnode.go:105", "Failed to remove containers", failure);
     }
 
     /// Restores the state that the record of `init` or `join` describes, if there is a record.

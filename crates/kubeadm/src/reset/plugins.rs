@@ -16,6 +16,8 @@ struct Remains {
     configurations: &'static [&'static str],
     /// The interfaces between nodes. Their routes go with them.
     interfaces: &'static [&'static str],
+    /// The interface of a Pod has this prefix, and so many hexadecimal digits. It is left if the plugin could not release the Pod.
+    of_pod: (&'static str, usize),
     /// The socket of an agent. If it still listens, Kubernetes has not started it.
     socket: Option<&'static str>,
     /// The prefixes of the names of its firewall chains and IP sets, and of the comments of its rules.
@@ -32,6 +34,7 @@ const PLUGINS: [Remains; 2] = [
         title: "Cilium",
         configurations: &["05-cilium.conflist"],
         interfaces: &["cilium_host", "cilium_vxlan", "cilium_geneve", "cilium_wg0", "lxc_health"],
+        of_pod: ("lxc", 12),
         socket: Some("/run/cilium/cilium.sock"),
         prefixes: &["CILIUM_", "OLD_CILIUM_", "cilium_node_set_"],
         mount: "/run/cilium/cgroupv2",
@@ -46,6 +49,7 @@ const PLUGINS: [Remains; 2] = [
         title: "Calico",
         configurations: &["10-calico.conflist", "calico-kubeconfig"],
         interfaces: &["vxlan.calico", "vxlan-v6.calico", "wireguard.cali", "wg-v6.cali"],
+        of_pod: ("cali", 11),
         socket: None,
         prefixes: &["cali-", "cali:", "cali40", "cali60"],
         mount: "/run/calico/cgroup",
@@ -67,13 +71,20 @@ pub(super) fn remove(host: &dyn Host) -> (Vec<String>, Vec<String>) {
 }
 
 impl Remains {
+    fn is_of_pod(&self, interface: &str) -> bool {
+        let (prefix, length) = self.of_pod;
+        interface
+            .strip_prefix(prefix)
+            .is_some_and(|rest| rest.len() == length && rest.bytes().all(|it| it.is_ascii_hexdigit()))
+    }
+
     fn remove(&self, host: &dyn Host) -> Result<Option<String>, HostError> {
         let Self { title, rest, .. } = self;
         let configurations: Vec<_> =
             self.configurations.iter().map(|name| Path::new(CNI_CONFIG_DIR).join(name)).collect();
         let mut interfaces: Vec<String> =
             host.network()?.interfaces.into_iter().map(|interface| interface.name).collect();
-        interfaces.retain(|name| self.interfaces.contains(&name.as_str()));
+        interfaces.retain(|name| self.interfaces.contains(&name.as_str()) || self.is_of_pod(name));
         if interfaces.is_empty() && !configurations.iter().any(|path| host.exists(path)) {
             return Ok(None);
         }
@@ -101,5 +112,17 @@ impl Remains {
         Ok(Some(format!(
             "The interfaces, firewall chains and network configuration of {title} were removed. {rest}"
         )))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_interfaces_of_pods_are_taken_for_them() {
+        let is_of_pod = |name| PLUGINS.iter().any(|plugin| plugin.is_of_pod(name));
+        let names = ["calibdcfba70c5f", "lxc0123456789ab", "lxcbr0", "california", "calico-uplink00"];
+        assert_eq!(names.map(is_of_pod), [true, true, false, false, false]);
     }
 }

@@ -21,6 +21,9 @@ pub enum SandboxError {
     /// Some Pods could not be removed.
     #[error("[{}]", .0.join(", "))]
     Left(Vec<String>),
+    /// All containers are gone, but stopped sandboxes are left. Calico releases an address only with its API server.
+    #[error("[{}]", .0.join(", "))]
+    Unreleased(Vec<String>),
 }
 
 /// What happens to the Pods that others depend on, if a Pod cannot be removed.
@@ -51,7 +54,26 @@ pub async fn remove_all(
     limits: Limits,
     needed: Needed,
 ) -> Result<(), SandboxError> {
-    remove_up_to(Turn::Etcd, &Runtime::connect(cri_socket, limits).await?, needed).await
+    let runtime = Runtime::connect(cri_socket, limits).await?;
+    match remove_up_to(Turn::Etcd, &runtime, needed).await {
+        Err(SandboxError::Left(failures))
+            if needed == Needed::End && empty_stopped(&runtime).await.unwrap_or(false) =>
+        {
+            Err(SandboxError::Unreleased(failures))
+        }
+        removed => removed,
+    }
+}
+
+/// If all sandboxes have stopped, removes their containers, and returns `true`.
+async fn empty_stopped(runtime: &Runtime) -> Result<bool, cri::Error> {
+    if runtime.pod_sandboxes().await?.iter().any(|sandbox| sandbox.ready) {
+        return Ok(false);
+    }
+    for container in runtime.containers().await? {
+        runtime.remove_container(&container.id).await?;
+    }
+    Ok(true)
 }
 
 /// Like [`remove_all`] with [`Needed::Stay`], on a node that stays in its cluster: the API server and etcd get the time to let
