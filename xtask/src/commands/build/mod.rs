@@ -19,7 +19,12 @@ const PROGRAM: &str = "kubewright";
 
 /// The program that `--program` names, or else a new build of this repository.
 pub fn chosen(arguments: &Arguments) -> Result<PathBuf, Error> {
-    arguments.text(BUILD.name).map_or_else(|| for_this_machine(&[]), |path| Ok(path.into()))
+    chosen_with(arguments, &[])
+}
+
+/// Like [`chosen`], but a new build has these features.
+pub fn chosen_with(arguments: &Arguments, features: &[&str]) -> Result<PathBuf, Error> {
+    arguments.text(BUILD.name).map_or_else(|| for_this_machine(features), |path| Ok(path.into()))
 }
 
 /// Builds the optimized program for this machine, optionally with features that are only for tests.

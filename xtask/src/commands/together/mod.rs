@@ -30,7 +30,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     arguments.check_only(|_| !scenarios.is_empty())?;
     let progress = Progress::begin();
     let needs: Vec<_> = scenarios.iter().map(|scenario| &scenario.needs).collect();
-    let supplies = Supplies::provide(build::chosen(&arguments)?, &needs, &progress)?;
+    let features: &[&str] = if needs.iter().any(|it| it.failpoints) { &["failpoints"] } else { &[] };
+    let supplies = Supplies::provide(build::chosen_with(&arguments, features)?, &needs, &progress)?;
     let options = Options {
         keep: arguments.has(KEEP.name),
         from: arguments.number(FROM.name, 0)?,

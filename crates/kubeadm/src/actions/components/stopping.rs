@@ -75,7 +75,8 @@ impl Disruption {
         of_api_server: Duration,
         removal: Removal,
     ) -> Result<(), cri::Error> {
-        containers.sort_by_key(|container| stop_order(&container.name, container.state));
+        containers
+            .sort_by_key(|container| (stop_order(&container.name, container.state), container.name.clone()));
         let names: Vec<&str> = containers.iter().map(|container| container.name.as_str()).collect();
         let _mutation =
             Mutation::begin(if removal == Removal::Nothing { "restart" } else { "end" }, names.join(" "));
