@@ -166,7 +166,9 @@ fn objection(
     if let Some(error) = &facts.addresses_error {
         return Some(format!("its addresses are unknown: {error}; run `kubewright doctor` there"));
     }
-    if !is_of_cluster(file, hosts, facts) {
+    // Hosts that the file mixes up do not tell which cluster it means.
+    let is_named = |(host, facts): &Node<'_>| facts.node.as_ref() == Some(&host.name);
+    if nodes.iter().all(is_named) && !is_of_cluster(file, hosts, facts) {
         return Some("it is a node of another cluster; correct its address in the file".into());
     }
     let Some((_, new)) = wanted.get(host.name.as_str()) else {
