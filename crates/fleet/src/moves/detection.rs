@@ -25,7 +25,7 @@ pub(super) fn fault(host: &HostSpec, message: String) -> Fault {
 pub(super) fn is_undisturbed(facts: &HostFacts) -> bool {
     facts.node.is_some()
         && facts.addresses.lost().next().is_none()
-        && facts.moving.as_ref().is_none_or(|(_, stage)| *stage != Stage::Switched)
+        && facts.moving.as_ref().is_none_or(|(_, stage)| *stage == Stage::Moved)
 }
 
 /// The address that a node has, and the other one that the file gives it. A node follows `ssh.address` only if it has lost its own,
@@ -296,6 +296,16 @@ mod tests {
         };
         hosts.get_mut("cp2").unwrap().0.moving = Some((forgotten.clone(), Stage::Moved));
         assert_eq!(told("internalAddress: 10.0.0.9", &hosts), Ok([("cp2".into(), forgotten)].into()));
+    }
+
+    #[test]
+    fn a_node_whose_files_are_half_changed_may_be_down() {
+        let (_, (mut facts, _)) = node("cp1", 9, &[9]);
+        assert!(is_undisturbed(&facts));
+        let moves = AddressMoves::between("10.0.0.1", "10.0.0.9");
+        facts.moving =
+            Some((Relocation { run: "run".into(), moves, address: Some(address(9)) }, Stage::Begun));
+        assert!(!is_undisturbed(&facts));
     }
 
     #[test]
