@@ -8,6 +8,7 @@ mod addresses;
 mod checks;
 mod error;
 mod files;
+mod leaders;
 mod members;
 mod note;
 mod objects;
@@ -34,7 +35,7 @@ use kubeadm::actions::etcd::member_host::{EtcdMemberHost, kubelet, start_control
 use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::certs::NodeCertificates;
 use kubeadm::observed::this_node;
-use kubeadm::situation::{Operation, Permit};
+use kubeadm::situation::{Operation, Permit, responding_server};
 use kubeadm::{Context, Event};
 use serde::{Deserialize, Serialize};
 
@@ -173,7 +174,12 @@ impl<'a> Move<'a> {
             members::announce(context, &member, self.moves()).await?;
         }
         self.restart(&disruption).await?;
+        let stopped = context.clock.now();
         self.wait_for_control_plane().await?;
+        if let Some(client) = responding_server(context.host).await {
+            // If this fails, the Leases expire.
+            let _ = leaders::release(&client, &this_node::name_without_server(context.host), stopped).await;
+        }
         witness.confirm(context.host, &api, limit).await?;
         disruption.end().await;
         Ok(())
