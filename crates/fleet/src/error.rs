@@ -29,7 +29,7 @@ pub enum FleetError {
     /// `ssh` cannot be run on this machine.
     #[error("cannot run ssh")]
     NoClient(#[source] io::Error),
-    /// Some hosts are unreachable or unusable. Nothing was changed on them.
+    /// Some hosts are unreachable or unusable, or several have failed at once.
     #[error("some hosts cannot be used")]
     Unreachable {
         /// The hosts, each with its reason.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use cluster::api::schema::GoDuration;
 use host::Diagnostic;
+use host::diagnostic::ExitStatus;
 use kubeadm::context::event::{Wait, Warning};
 use kubeadm::context::finding::{Finding, Severity};
 
@@ -73,7 +74,10 @@ fn faults(diagnostic: &Diagnostic) -> String {
         1 => "1 error".to_owned(),
         several => format!("{several} errors"),
     };
-    let mut text = format!("error[{}]: {count}, nothing was changed\n", diagnostic.code.0);
+    // Several hosts may also fail in the middle of a run.
+    let outcome =
+        if diagnostic.exit_status == ExitStatus::General as u8 { "" } else { ", nothing was changed" };
+    let mut text = format!("error[{}]: {count}{outcome}\n", diagnostic.code.0);
     for fault in &diagnostic.faults {
         let place = fault.place.as_ref().map(|place| format!("{place}: ")).unwrap_or_default();
         let message = commands(&fault.message.trim_end().replace('\n', "\n    "));
@@ -170,6 +174,9 @@ mod tests {
         let expected = "error[a.b]: 2 errors, nothing was changed\n  a.yaml:1:1: x\n  a.yaml:2:1: y\n    did \
                         you mean z?\n";
         assert_eq!(error(&diagnostic, &[]), expected);
+        assert!(
+            error(&Diagnostic { exit_status: 1, ..diagnostic }, &[]).starts_with("error[a.b]: 2 errors\n")
+        );
     }
 
     #[test]
