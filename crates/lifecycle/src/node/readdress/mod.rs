@@ -269,7 +269,7 @@ impl<'a> Move<'a> {
             noted.map_err(ReaddressError::unconfirmed("its Node cannot be annotated"))?;
         }
         match found.lost().next() {
-            None => objects::follow_host(context, &client, &self.note.relocation, &found.of_host).await?,
+            None => objects::follow_host(context, &client, &mut self.note, &found.of_host).await?,
             // The node has another address to move, or has only followed so far.
             Some(lost) => context
                 .tell(Event::warning(format!("this host has also lost {lost}, which its node still uses"))),

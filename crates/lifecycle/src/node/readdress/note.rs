@@ -65,6 +65,9 @@ pub struct MoveNote {
     pub(super) stopped_member: Option<(String, String)>,
     /// Whether the kubelet gets `--node-ip`, because it would choose another address.
     pub(super) adds_node_ip: bool,
+    /// The UIDs of the Pods to replace, once they are known. A later run leaves their successors alone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) outdated_pods: Option<BTreeSet<String>>,
 }
 
 fn path(context: Context<'_>) -> PathBuf {
@@ -83,6 +86,7 @@ impl MoveNote {
             certificates,
             stopped_member: None,
             adds_node_ip: false,
+            outdated_pods: None,
         }
     }
 

@@ -12,7 +12,7 @@ use kubeadm::{Context, Event};
 use serde_json::{Value, json};
 
 use super::error::ReaddressError;
-use super::note::Relocation;
+use super::note::MoveNote;
 use crate::endpoint::CONFIG_MAPS;
 use crate::node::NodeError;
 
@@ -54,9 +54,10 @@ async fn node(client: &Client, name: &str) -> Result<Value, ApiError> {
 pub(super) async fn follow_host(
     context: Context<'_>,
     client: &Client,
-    relocation: &Relocation,
+    note: &mut MoveNote,
     of_host: &[IpAddr],
 ) -> Result<(), ReaddressError> {
+    let relocation = &note.relocation;
     let (name, former) = (this_node::name_without_server(context.host), relocation.former_addresses());
     let is_current = |address: &IpAddr| of_host.contains(address) && !former.contains(address);
     let look = async || {
@@ -94,7 +95,16 @@ pub(super) async fn follow_host(
         pods.retain(|pod| is_stale(pod) || (relocation.address.is_some() && !is_mirror(pod)));
         Ok(pods)
     };
-    replace_pods(context, client, &name, &stale.await.map_err(not_replaced)?).await
+    let mut pods = stale.await.map_err(not_replaced)?;
+    let uid = |pod: &Value| pod["metadata"]["uid"].as_str().unwrap_or_default().to_owned();
+    match &note.outdated_pods {
+        Some(outdated) => pods.retain(|pod| outdated.contains(&uid(pod))),
+        None => {
+            note.outdated_pods = Some(pods.iter().map(uid).collect());
+            note.save(context)?;
+        }
+    }
+    replace_pods(context, client, &name, &pods).await
 }
 
 /// Tells Flannel which of the interface's addresses to use, if it has to choose or was told the former one.
