@@ -141,7 +141,7 @@ fn kubeadm_warns_where_kubewright_refuses() {
 }
 
 fn render() -> String {
-    let titles = [
+    let titles: [&str; Condition::ALL.len()] = [
         "`init` or `join`",
         "upgrade",
         "rest of an upgrade",
@@ -153,6 +153,7 @@ fn render() -> String {
         "halted member",
         "patch",
         "containerd",
+        "new address",
     ];
     let line = |cells: &[&str]| format!("| {} |\n", cells.join(" | "));
     let head = |title: &str, cells: &[&str]| {
