@@ -1,4 +1,4 @@
-//! Compresses the error explanations and sets linker options, so that the program is small and starts quickly.
+//! Embeds the commit. Compresses the error explanations and sets linker options, so that the program is small and starts quickly.
 #![allow(clippy::disallowed_macros, clippy::disallowed_methods, reason = "this is how cargo is told")]
 
 use std::env::var;
@@ -12,6 +12,9 @@ use flate2::write::DeflateEncoder;
 
 /// The error explanations. Uncompressed, they would be 1% of the program, and they are rarely read.
 const EXPLANATIONS: &str = "src/commands/explain/codes.txt";
+const REPOSITORY: &str = "../..";
+/// What the program is built from. A change elsewhere, as in a document, does not make the build "dirty".
+const SOURCES: [&str; 4] = ["crates", "Cargo.toml", "Cargo.lock", ".cargo"];
 
 fn main() -> io::Result<()> {
     println!("cargo:rerun-if-changed={EXPLANATIONS}");
@@ -20,7 +23,43 @@ fn main() -> io::Result<()> {
     compressed.write_all(&read(EXPLANATIONS)?)?;
     compressed.finish()?;
     tell_linker();
+    embed_commit();
     Ok(())
+}
+
+/// Sets what `version` prints, unless a release has set it, or the sources are no checkout of their own.
+fn embed_commit() -> Option<()> {
+    let repository = Path::new(REPOSITORY);
+    println!("cargo:rerun-if-env-changed=KUBEWRIGHT_GIT_COMMIT");
+    if var("KUBEWRIGHT_GIT_COMMIT").is_ok() || !repository.join(".git").exists() {
+        return None;
+    }
+    // A commit writes to the log of HEAD. A path that does not exist would make each build run this script.
+    let heads = git(&["rev-parse", "--git-path", "HEAD", "--git-path", "logs/HEAD"])?;
+    for path in heads.lines().chain(SOURCES).map(|path| repository.join(path)).filter(|path| path.exists()) {
+        println!("cargo:rerun-if-changed={}", path.display());
+    }
+    let changes = git(&[&["status", "--porcelain", "--"][..], &SOURCES].concat())?;
+    let head = git(&[
+        "log",
+        "-1",
+        "--no-show-signature",
+        "--format=%H %cd",
+        "--date=format-local:%Y-%m-%dT%H:%M:%SZ",
+    ])?;
+    let (commit, date) = head.split_once(' ')?;
+    let state = if changes.is_empty() { "clean" } else { "dirty" };
+    for (name, value) in [("GIT_COMMIT", commit), ("GIT_TREE_STATE", state), ("BUILD_DATE", date)] {
+        println!("cargo:rustc-env=KUBEWRIGHT_{name}={value}");
+    }
+    Some(())
+}
+
+fn git(arguments: &[&str]) -> Option<String> {
+    let mut git = Command::new("git");
+    git.current_dir(REPOSITORY).env("TZ", "UTC").arg("--no-optional-locks").args(arguments);
+    let output = git.output().ok().filter(|output| output.status.success())?;
+    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 fn tell_linker() {
