@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use similar::{ChangeTag, TextDiff};
 
 use super::mask::Mask;
+use super::meaning::UNDECODABLE;
 
 /// The maximum number of differing lines that are shown for one text.
 const SHOWN_LINES: usize = 30;
@@ -77,11 +78,12 @@ fn masked(mask: &Mask, documents: &Documents) -> BTreeMap<String, Vec<String>> {
 }
 
 fn compare_texts(name: &str, reference: &str, ours: &str, odd: &mut Vec<OddLine>) {
-    if reference == ours {
+    if reference == ours && !ours.contains(UNDECODABLE) {
         return;
     }
     for change in TextDiff::from_lines(reference, ours).iter_all_changes() {
         let side = match change.tag() {
+            ChangeTag::Equal if change.value().contains(UNDECODABLE) => Side::Ours,
             ChangeTag::Equal => continue,
             ChangeTag::Delete => Side::Reference,
             ChangeTag::Insert => Side::Ours,
@@ -90,5 +92,22 @@ fn compare_texts(name: &str, reference: &str, ours: &str, odd: &mut Vec<OddLine>
         let end = if line.ends_with('\n') { "" } else { " (no line end)" };
         let line = format!("{}{end}", line.trim_end_matches('\n'));
         odd.push(OddLine { document: name.to_owned(), side, line });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::meaning::Reader;
+    use super::*;
+
+    #[test]
+    fn what_cannot_be_decoded_is_a_difference_also_if_both_programs_write_it() {
+        for label in ["CERTIFICATE", "CERTIFICATE REQUEST", "X509 CRL"] {
+            let block = format!("-----BEGIN {label}-----\nQUJD\n-----END {label}-----\n");
+            let text = Reader::new(&[], std::iter::empty()).read(&block, None);
+            let mut odd = Vec::new();
+            compare_texts("file", &text, &text, &mut odd);
+            assert_eq!(render(&odd), ["file:", "  +  (cannot be decoded)"]);
+        }
     }
 }

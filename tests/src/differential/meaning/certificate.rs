@@ -1,4 +1,4 @@
-//! Describes a certificate as text.
+//! Describes a certificate or a CSR as text.
 
 use std::fmt::Write;
 use std::net::IpAddr;
@@ -9,6 +9,7 @@ use x509_cert::Certificate;
 use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{AuthorityKeyIdentifier, SubjectAltName, SubjectKeyIdentifier};
+use x509_cert::request::CertReq;
 
 use super::Reader;
 use super::key::PublicKey;
@@ -17,6 +18,7 @@ use super::pem::Block;
 const SUBJECT_KEY_IDENTIFIER: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.14");
 const SUBJECT_ALT_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.17");
 const AUTHORITY_KEY_IDENTIFIER: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.35");
+const EXTENSION_REQUEST: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.9.14");
 
 pub fn parse(block: &Block) -> Option<Certificate> {
     if block.label == "CERTIFICATE" { Certificate::from_der(&block.content).ok() } else { None }
@@ -61,6 +63,33 @@ impl Reader {
             authority.map_or_else(|| "nobody known".to_owned(), |(_, path)| format!("the key of {path}")),
         );
         text
+    }
+
+    /// Describes the fields of a CSR. Returns `None` if it is malformed.
+    pub(super) fn describe_request(&self, block: &Block) -> Option<String> {
+        let CertReq { info, algorithm, signature } = CertReq::from_der(&block.content).ok()?;
+        let key = PublicKey::of_info(&info.public_key);
+        let mut lines =
+            vec![format!("subject: {}", name(&info.subject)), format!("public key: {}", self.name(&key))];
+        for attribute in info.attributes.iter() {
+            lines.push(format!("attribute: {}", attribute.oid));
+            for value in attribute.values.iter() {
+                if attribute.oid == EXTENSION_REQUEST {
+                    let extensions: Vec<Extension> = value.decode_as().ok()?;
+                    lines.extend(
+                        extensions.iter().map(|it| format!("extension: {}", self.describe_extension(it))),
+                    );
+                } else {
+                    lines.push(hex(value.value()));
+                }
+            }
+        }
+        lines.push(format!("signature algorithm: {}", algorithm.oid));
+        lines.push(format!(
+            "signed by its own key: {}",
+            key.has_signed(&info.to_der().ok()?, signature.raw_bytes())
+        ));
+        Some(lines.join("\n"))
     }
 
     /// Finds the known certificate whose key signed this one.

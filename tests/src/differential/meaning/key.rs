@@ -57,7 +57,8 @@ impl PublicKey {
         Self::of_info(certificate.tbs_certificate().subject_public_key_info())
     }
 
-    fn of_info(info: &SubjectPublicKeyInfoOwned) -> Self {
+    /// The key in a SubjectPublicKeyInfo.
+    pub fn of_info(info: &SubjectPublicKeyInfoOwned) -> Self {
         Self { raw: info.subject_public_key.raw_bytes().to_vec(), info: info.to_der().ok() }
     }
 

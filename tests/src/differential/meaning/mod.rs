@@ -16,6 +16,9 @@ use x509_cert::Certificate;
 use crate::sandbox::{Entry, EntryKind};
 use key::PublicKey;
 
+/// Stands for a PEM block that cannot be described. It equals nothing, not even itself.
+pub const UNDECODABLE: &str = "(cannot be decoded)";
+
 /// Everything that is known about the keys of one run.
 pub struct Reader {
     /// Public keys, each with the first file that has it.
@@ -92,13 +95,14 @@ impl Reader {
             "CERTIFICATE" => {
                 certificate::parse(block).map(|found| self.describe_certificate(&found, written))
             }
+            "CERTIFICATE REQUEST" => self.describe_request(block),
             "PUBLIC KEY" => {
                 PublicKey::of_public(block).map(|key| format!("public key: {}\n", self.name(&key)))
             }
             _ => PublicKey::of_private(block).map(|key| format!("public half: {}\n", self.name(&key))),
         };
         let form = if block.usual { "" } else { ", in an unusual form" };
-        format!("({}{form})\n{}", block.label, indent(&what.unwrap_or_else(|| "undecodable\n".to_owned())))
+        format!("({}{form})\n{}", block.label, indent(what.as_deref().unwrap_or(UNDECODABLE)))
     }
 
     /// Names a key by its type and by the file in which it was first seen.
