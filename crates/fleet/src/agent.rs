@@ -146,7 +146,7 @@ async fn answer_from_complete_reads(
 async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Result<Value, Refusal> {
     let refuse = |error: &dyn Explain| Refusal::of(error);
     let value = match question {
-        Question::Facts => serde_json::to_value(HostFacts::observe(context)),
+        Question::Facts => serde_json::to_value(HostFacts::observe(context).await),
         Question::Situation => serde_json::to_value(Summary::from(&Situation::observe(context).await)),
         Question::RenewUnits => serde_json::to_value(unit::renew(context.host).map_err(|e| refuse(&e))?),
         Question::Nodes => serde_json::to_value(known_nodes(context).await.map_err(|e| refuse(&e))?),

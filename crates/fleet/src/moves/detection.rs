@@ -29,7 +29,7 @@ pub(super) fn is_undisturbed(facts: &HostFacts) -> bool {
 }
 
 /// The address that a node has, and the other one that the file gives it. A node follows `ssh.address` only if it has lost its own,
-/// and has no other network.
+/// and has no other network. An API server that is merely unreachable may be behind NAT, and down.
 fn wanted_move((host, facts): Node<'_>) -> Option<(IpAddr, IpAddr)> {
     let found = &facts.addresses;
     let by_ssh = host
@@ -39,7 +39,7 @@ fn wanted_move((host, facts): Node<'_>) -> Option<(IpAddr, IpAddr)> {
         .and_then(|address| address.parse().ok())
         .filter(|it| found.of_host.contains(it));
     let new = host.internal_address.or_else(|| {
-        let lost = found.lost().next().filter(|_| !found.has_several_adapters)?;
+        let lost = found.lost().next().filter(|_| !found.has_several_adapters && !found.is_unreachable)?;
         by_ssh.into_iter().chain(found.default).find(|new: &IpAddr| new.is_ipv6() == lost.is_ipv6())
     })?;
     // The note knows better than files that are half changed.

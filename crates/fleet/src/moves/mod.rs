@@ -5,6 +5,7 @@ mod run;
 
 use std::collections::BTreeMap;
 
+use lifecycle::node::KnownNode;
 use lifecycle::node::readdress::{MoveOrder, ReaddressPlan};
 
 use crate::FleetError;
@@ -22,6 +23,8 @@ pub struct Moves {
     nodes: BTreeMap<String, ReaddressPlan>,
     /// The name of the run, if it is a new one.
     run: String,
+    /// Whether the machine IDs of the hosts were compared with those of their nodes.
+    knows_machines: bool,
     /// The hosts as they were at the time of planning.
     pub seen: FleetState,
 }
@@ -46,18 +49,8 @@ impl Arrival<'_> {
                         ssh.options: {HostKeyAlias: FORMER-ADDRESS}";
             return Err(FleetError::Unreachable { faults, help: Some(help.into()) });
         }
-        let control_planes: Vec<&str> =
-            file.present(Role::ControlPlane).map(|host| host.name.as_str()).collect();
-        let works =
-            |name: &&&str| self.hosts.get(**name).is_some_and(|(facts, _)| detection::is_undisturbed(facts));
-        let working: Vec<&&str> = control_planes.iter().filter(works).collect();
-        if let Some(member) = working
-            .first()
-            .filter(|_| 2 * working.len() > control_planes.len())
-            .and_then(|name| fleet.connections.get(**name))
-        {
-            detection::require_known_machines(file, &self.hosts, &member.query::<Vec<_>>(&Question::Nodes)?)?;
-        }
+        let known = self.known_nodes()?;
+        detection::require_known_machines(file, &self.hosts, &known)?;
         let asked: Vec<_> = relocations
             .into_iter()
             .filter_map(|(name, relocation)| Some((fleet.connections.get(&name)?, relocation)))
@@ -66,7 +59,30 @@ impl Arrival<'_> {
             Ok((host.name.clone(), host.query(&Question::Move(MoveOrder::Plan(relocation.clone())))?))
         });
         let seen = FleetState { hosts: self.hosts.clone(), ..FleetState::default() };
-        Ok(Some(Moves { nodes: all(plans)?.into_iter().collect(), run, seen }))
+        Ok(Some(Moves {
+            nodes: all(plans)?.into_iter().collect(),
+            run,
+            knows_machines: !known.is_empty(),
+            seen,
+        }))
+    }
+
+    /// The cluster's nodes: from an API server if a majority runs, and else from etcd's data. Empty if that cannot be read.
+    fn known_nodes(&self) -> Result<Vec<KnownNode>, FleetError> {
+        let control_planes = self.fleet.file.present(Role::ControlPlane);
+        let (working, disturbed): (Vec<_>, Vec<_>) = control_planes
+            .filter_map(|host| self.fleet.connections.get(&host.name).zip(self.hosts.get(&host.name)))
+            .partition(|(_, (facts, _))| detection::is_undisturbed(facts));
+        if let Some((member, _)) = working.first().filter(|_| working.len() > disturbed.len()) {
+            return member.query(&Question::Nodes);
+        }
+        for (member, _) in working.iter().chain(&disturbed) {
+            let stored: Vec<KnownNode> = member.query(&Question::Move(MoveOrder::StoredNodes))?;
+            if !stored.is_empty() {
+                return Ok(stored);
+            }
+        }
+        Ok(Vec::new())
     }
 }
 
@@ -112,6 +128,11 @@ impl Moves {
         let of_control_planes = self.nodes.iter().filter(|(host, _)| self.has_control_plane(host));
         of_control_planes
             .flat_map(|(host, plan)| plan.warnings.iter().map(move |warning| format!("{host}: {warning}")))
+            .chain(
+                (!self.knows_machines).then(|| {
+                    "the cluster cannot be read, so the hosts' machine IDs were not compared".into()
+                }),
+            )
             .collect()
     }
 

@@ -125,7 +125,7 @@ impl HostFacts {
         self.authority.iter().chain(&self.former_authorities).any(|own| other.has_authority(own))
     }
 
-    pub fn observe(context: Context<'_>) -> Self {
+    pub async fn observe(context: Context<'_>) -> Self {
         let host: &dyn Observe = context.host;
         let machine = host.read(Path::new("/etc/machine-id")).ok().flatten();
         let machine = machine.map(|id| format!("{MACHINE_ID}{}", String::from_utf8_lossy(&id).trim()));
@@ -140,7 +140,7 @@ impl HostFacts {
         };
         let manifest = Manifest::read(host, Component::KubeApiServer).ok().flatten();
         let proxy = proxy::address(host);
-        let addresses = NodeAddresses::observe(host).map_err(|error| error.to_string());
+        let addresses = NodeAddresses::observe(host).await.map_err(|error| error.to_string());
         let note = MoveNote::load(context).map_err(|error| error.to_string());
         Self {
             identity: facts::identity(host).into_iter().chain(machine).collect(),
@@ -151,7 +151,11 @@ impl HostFacts {
             address: address(host),
             addresses_error: addresses.as_ref().err().or(note.as_ref().err()).cloned(),
             addresses: addresses.unwrap_or_default(),
-            moving: note.ok().flatten().map(|note| (note.relocation, note.stage)),
+            moving: note
+                .ok()
+                .flatten()
+                .filter(|note| !note.awaits_signer)
+                .map(|note| (note.relocation, note.stage)),
             endpoint: this_node::api_server_endpoint(host).map(|endpoint| {
                 cluster::api::endpoint::join_host_port(
                     &endpoint.advertise_address,
@@ -217,7 +221,7 @@ mod tests {
         let check = |change: &dyn Fn(&mut FakeHost), expected: bool| {
             let mut machine = FakeHost::ready();
             change(&mut machine);
-            let (found, _) = Testbed::new(machine).run(async |context| HostFacts::observe(context));
+            let (found, _) = Testbed::new(machine).run(async |context| HostFacts::observe(context).await);
             assert_eq!(found.serves_others, expected, "{found:?}");
         };
         // A kubelet as k3s runs it.

@@ -46,7 +46,7 @@ pub struct Contents {
     pub client_urls: Vec<String>,
     /// The extracted [`ENTRIES`], by ConfigMap name.
     entries: BTreeMap<&'static str, Entry>,
-    /// The keys that may be those of Nodes or of the namespace `kube-system`, the latter with its UID.
+    /// The keys that may be those of Nodes, with their machine IDs, or of the namespace `kube-system`, with its UID.
     objects: BTreeMap<String, Entry>,
     /// The Pods of the control plane as JSON, by their keys. A deleted Pod stays for as long as an earlier revision has it.
     static_pods: BTreeMap<String, Entry>,
@@ -86,6 +86,24 @@ struct Metadata {
     uid: String,
 }
 
+#[derive(Clone, PartialEq, Eq, Message)]
+struct Node {
+    #[prost(message, tag = "3")]
+    status: Option<NodeStatus>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct NodeStatus {
+    #[prost(message, tag = "7")]
+    node_info: Option<NodeSystemInfo>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct NodeSystemInfo {
+    #[prost(string, tag = "1")]
+    machine_id: String,
+}
+
 const PROTOBUF: &[u8] = b"k8s\0";
 
 /// The members that a database lists, by name and addresses.
@@ -122,7 +140,12 @@ impl Contents {
                         KeyValue::decode(&*record.whole()?).ok().and_then(|record| uid_of(&record.value));
                     contents.add_object(key, revision, uid);
                 }
-                Some(key) if key.contains(NODES) => contents.add_object(key, revision, Some(String::new())),
+                Some(key) if key.contains(NODES) => {
+                    let id = KeyValue::decode(&*record.whole()?)
+                        .ok()
+                        .and_then(|record| machine_id_of(&record.value));
+                    contents.add_object(key, revision, Some(id.unwrap_or_default()));
+                }
                 Some(key) if is_static_pod(key) && !is_deletion(revision) => {
                     contents.add_static_pod(key, revision, &record.whole()?)
                 }
@@ -206,11 +229,15 @@ impl Contents {
 
     /// The names of the Nodes.
     pub fn nodes(&self) -> Vec<&str> {
+        self.machine_ids().into_keys().collect()
+    }
+
+    /// The machine ID of each Node. It is empty if the Node is encrypted.
+    pub fn machine_ids(&self) -> BTreeMap<&str, &str> {
         let prefix = format!("{}{NODES}", self.system_namespace().map_or("", |(prefix, _)| prefix));
         self.objects
             .iter()
-            .filter(|(_, it)| it.value.is_some())
-            .filter_map(|(key, _)| key.strip_prefix(&prefix))
+            .filter_map(|(key, entry)| key.strip_prefix(&prefix).zip(entry.value.as_deref()))
             .collect()
     }
 
@@ -293,6 +320,11 @@ fn key_of(start: &[u8]) -> Option<&str> {
     let mut rest = start.strip_prefix(b"\n")?;
     let length = prost::decode_length_delimiter(&mut rest).ok()?;
     str::from_utf8(rest.get(..length)?).ok()
+}
+
+fn machine_id_of(value: &[u8]) -> Option<String> {
+    let stored = Stored::decode(value.strip_prefix(PROTOBUF)?).ok()?;
+    Some(Node::decode(stored.raw.as_slice()).ok()?.status?.node_info?.machine_id)
 }
 
 /// The UID of a stored object, or `None` if the object is encrypted.

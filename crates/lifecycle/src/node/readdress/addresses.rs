@@ -3,13 +3,16 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
+use cluster::api::endpoint::local_url;
 use cluster::artifacts::static_pod::Component;
 use host::{HostError, Observe};
 use kubeadm::config::load::own_addresses;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::this_node;
+use kubeadm::situation::{SERVER_TIMEOUT, administrator};
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 
 use crate::node::facts::chosen_address;
 
@@ -29,6 +32,8 @@ pub struct NodeAddresses {
     pub default: Option<IpAddr>,
     /// Whether the host has several network adapters, so that a lost address may be that of one that is down.
     pub has_several_adapters: bool,
+    /// Whether the node's files have only the advertised address, the host lacks it, and no API server of the cluster responds there.
+    pub is_unreachable: bool,
 }
 
 /// The address and port of a URL, unless it has a name.
@@ -38,16 +43,17 @@ pub(super) fn socket_of(url: &str) -> Option<SocketAddr> {
 
 impl NodeAddresses {
     /// Reads the node's files and the host's interfaces.
-    pub fn observe(host: &dyn Observe) -> Result<Self, HostError> {
+    pub async fn observe(host: &dyn Observe) -> Result<Self, HostError> {
         let network = host.network()?;
         let node_ip = KubeletSettings::observe(host).node_ip.unwrap_or_default();
         let is_specified = |address: &IpAddr| !address.is_unspecified();
         let etcd = Manifest::read(host, Component::Etcd)?;
         let peer_urls = etcd.as_ref().and_then(|etcd| etcd.argument("listen-peer-urls")).unwrap_or_default();
         let listeners = peer_urls.split(',').filter_map(|url| Some(socket_of(url)?.ip()));
-        Ok(Self {
+        let server = this_node::api_server_endpoint(host);
+        let mut found = Self {
             of_etcd: listeners.filter(|address| is_specified(address) && !address.is_loopback()).collect(),
-            advertised: this_node::api_server_endpoint(host).and_then(|it| it.advertise_address.parse().ok()),
+            advertised: server.as_ref().and_then(|it| it.advertise_address.parse().ok()),
             of_kubelet: node_ip
                 .split(',')
                 .filter_map(|address| address.parse().ok())
@@ -61,7 +67,18 @@ impl NodeAddresses {
                 > 1,
             of_host: own_addresses(&network),
             default: chosen_address(&network),
-        })
+            is_unreachable: false,
+        };
+        let is_absent = found
+            .advertised
+            .is_some_and(|address| is_specified(&address) && !found.of_host.contains(&address));
+        if let Some(server) = server.filter(|_| is_absent && found.configured().count() == 1)
+            && let Some(client) = administrator(host, Some(&local_url(&server))).await
+        {
+            found.is_unreachable =
+                !matches!(timeout(SERVER_TIMEOUT, client.health("/livez/ping")).await, Ok(Ok(_)));
+        }
+        Ok(found)
     }
 
     /// The addresses in the node's files.
@@ -71,12 +88,18 @@ impl NodeAddresses {
 
     /// The addresses that the node needs, and that the host lacks. Behind NAT, an API server advertises one that no interface has.
     pub fn lost(&self) -> impl Iterator<Item = IpAddr> + '_ {
-        self.of_etcd.iter().chain(&self.of_kubelet).copied().filter(|address| !self.of_host.contains(address))
+        let bound = self.of_etcd.iter().chain(&self.of_kubelet).copied();
+        bound
+            .filter(|address| !self.of_host.contains(address))
+            .chain(self.advertised.filter(|_| self.is_unreachable))
     }
 
-    /// The configured address that `new` replaces: one of its family, and a lost one before others.
+    /// The configured address that `new` replaces: one of its family, a lost one first, and then the kubelet's.
     pub fn replaced_by(&self, new: IpAddr) -> Option<IpAddr> {
-        self.lost().chain(self.configured()).find(|address| address.is_ipv6() == new.is_ipv6())
+        self.lost()
+            .chain(self.of_kubelet.iter().copied())
+            .chain(self.configured())
+            .find(|address| address.is_ipv6() == new.is_ipv6())
     }
 
     /// Whether the kubelet would not move from one of `former` to `new` by itself. It prefers those that its name resolves to.

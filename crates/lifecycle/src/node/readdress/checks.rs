@@ -22,7 +22,7 @@ use super::addresses::{NodeAddresses, socket_of};
 use super::error::ReaddressError;
 use super::note::Relocation;
 use super::objects::{self, addresses_of};
-use super::plan::{moved_client, responding_client};
+use super::plan::{moved_client, moved_servers, responding_client};
 use crate::endpoint::{self, proxy};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -55,7 +55,7 @@ pub(super) async fn check_address(
         ));
     }
     if is_alone && !this_node::has_control_plane(host) {
-        former.iter().try_for_each(|address| refuse_api_server(context, *address, new))?;
+        former.iter().chain([&new]).try_for_each(|address| refuse_api_server(context, *address))?;
     }
     let mut warnings = check_ranges(host, &former, new, client).await?;
     let name = this_node::name_without_server(host);
@@ -77,25 +77,40 @@ pub(super) async fn check_address(
     Ok(warnings)
 }
 
-/// Fails if a worker node would replace the address of an API server with its own.
-fn refuse_api_server(context: Context<'_>, former: IpAddr, new: IpAddr) -> Result<(), ReaddressError> {
-    let moves: AddressMoves = [(former, new)].into_iter().collect();
-    if !proxy::servers(context)?
-        .into_iter()
-        .chain(endpoint::reaches(context))
-        .any(|server| moves.concerns(&server))
-    {
+/// Fails if a worker node knows an API server at its own former or new address.
+fn refuse_api_server(context: Context<'_>, address: IpAddr) -> Result<(), ReaddressError> {
+    let mut servers = proxy::servers(context)?.into_iter().chain(endpoint::reaches(context));
+    if !servers.any(|server| server.parse::<SocketAddr>().is_ok_and(|socket| socket.ip() == address)) {
         return Ok(());
     }
-    let help = "name this node's own former address with --from. If an API server has taken that, change the addresses in a cluster \
-                file, and run `kubewright cluster apply`";
-    Err(ReaddressError::refused(format!("{former} is the address of an API server"), help))
+    let help = "check the new address, and name this node's own former one with --from. If nodes have taken each other's addresses, \
+                change these in a cluster file, and run `kubewright cluster apply`";
+    Err(ReaddressError::refused(format!("{address} is the address of an API server"), help))
 }
 
 pub(super) fn no_api_server() -> ReaddressError {
     let help =
         "if the API server has moved, first run here: kubewright node readdress NEW --from OLD --other-node";
     ReaddressError::refused("this node does not reach its API server", help)
+}
+
+/// Fails unless a worker node reaches its cluster, and each API server that it is to follow.
+pub(super) async fn require_api_servers(
+    context: Context<'_>,
+    relocation: &Relocation,
+    client: Option<&Client>,
+) -> Result<(), ReaddressError> {
+    let Relocation { moves, address: None, .. } = relocation else {
+        return client.map(drop).ok_or_else(no_api_server);
+    };
+    let mut responds = client.is_some();
+    for server in moved_servers(context, moves) {
+        responds &= moved_client(context, moves, Some(&server)).await.is_some();
+    }
+    let reason = format!("this node would not reach its API server after the change from {moves}");
+    responds
+        .then_some(())
+        .ok_or_else(|| ReaddressError::refused(reason, "check the addresses, and move that node first"))
 }
 
 /// Fails unless the cluster is at the new addresses of other nodes. A control-plane node would publish a mistyped one.
@@ -123,7 +138,7 @@ pub(super) async fn require_other_nodes(
 /// Whether a move changes the server in this node's kubeconfig to one that responds.
 async fn is_new_endpoint(context: Context<'_>, moves: &AddressMoves) -> bool {
     endpoint::reaches(context).is_some_and(|server| moves.concerns(&server))
-        && moved_client(context, moves).await.is_some()
+        && moved_client(context, moves, None).await.is_some()
 }
 
 pub(super) fn other_family(former: IpAddr, new: IpAddr) -> ReaddressError {
@@ -207,7 +222,8 @@ async fn other_nodes(client: Option<&Client>, own: &str) -> Option<Vec<(String, 
 
 /// Fails if this host's node runs at another address, or if that cannot be found out.
 pub async fn require_sole_kubelet(context: Context<'_>) -> Result<(), ReaddressError> {
-    let (found, name) = (NodeAddresses::observe(context.host)?, this_node::name_without_server(context.host));
+    let (found, name) =
+        (NodeAddresses::observe(context.host).await?, this_node::name_without_server(context.host));
     let client =
         responding_client(context, &found, &AddressMoves::default()).await.ok_or_else(no_api_server)?;
     let reported = objects::reported_addresses(context, &client).await?;

@@ -39,6 +39,12 @@ pub(super) fn own(context: Context<'_>, moves: &AddressMoves) -> Result<BTreeSet
     }
     // These are the cluster file's, which names each version by its content.
     files.retain(|path| !path.starts_with(FILE_VERSIONS));
+    // An address of another length would damage an archive or a database.
+    for path in files.clone() {
+        if context.host.read(&path)?.is_some_and(|content| content.contains(&0)) {
+            files.remove(&path);
+        }
+    }
     Ok(files)
 }
 
@@ -147,9 +153,13 @@ mod tests {
         for path in paths {
             machine.file(path, b"# \xe9\r\n10.0.0.1");
         }
+        machine.file("/etc/kubernetes/saved.tar", b"\0 10.0.0.1");
         Testbed::new(machine).run(async |context| {
             let files = own(context, &moves).unwrap();
-            assert_eq!(of_others(context.host, &moves, &files), [PathBuf::from("/etc/haproxy.cfg")]);
+            assert_eq!(
+                of_others(context.host, &moves, &files),
+                ["/etc/haproxy.cfg", "/etc/kubernetes/saved.tar"].map(PathBuf::from)
+            );
             let mut note = MoveNote::begin(Relocation { run: String::new(), moves, address: None }, files);
             rewrite(context, &mut note).unwrap();
             rewrite(context, &mut MoveNote::load(context).unwrap().unwrap()).unwrap();

@@ -5,6 +5,7 @@
 //! etcd compares the source address of a peer with its certificate.
 
 mod addresses;
+mod certificates;
 mod checks;
 mod error;
 mod files;
@@ -90,7 +91,7 @@ fn api_deadline<'a>(context: &'a Context<'a>) -> Deadline<'a> {
 
 /// Waits until an API server responds to the credentials of this node.
 async fn connect(context: Context<'_>) -> Result<Client, ReaddressError> {
-    let (found, unmoved) = (NodeAddresses::observe(context.host)?, AddressMoves::default());
+    let (found, unmoved) = (NodeAddresses::observe(context.host).await?, AddressMoves::default());
     let silent =
         || ReaddressError::Unconfirmed { what: "it does not reach its API server".into(), source: None };
     let attempt = async || plan::responding_client(context, &found, &unmoved).await.ok_or_else(silent);
@@ -118,7 +119,7 @@ impl<'a> Move<'a> {
             return Ok(this);
         }
         plan.require_signer()?;
-        let certificates = NodeCertificates::load(context, this.is_running()?).await?;
+        let certificates = NodeCertificates::load(context, this.is_running().await?).await?;
         this.note.save(context)?;
         certificates.set(&this.note.next_certificates(&certificates.addresses()?))?;
         Ok(this)
@@ -138,8 +139,8 @@ impl<'a> Move<'a> {
     }
 
     /// Whether the host has the addresses of the node's files, so that its components may be running.
-    fn is_running(&self) -> Result<bool, ReaddressError> {
-        Ok(NodeAddresses::observe(self.context.host)?.lost().next().is_none())
+    async fn is_running(&self) -> Result<bool, ReaddressError> {
+        Ok(NodeAddresses::observe(self.context.host).await?.lost().next().is_none())
     }
 
     fn rewrite_files(&mut self) -> Result<(), ReaddressError> {
@@ -163,7 +164,7 @@ impl<'a> Move<'a> {
             }
             return Ok(self.note.reach(context, Stage::Switched)?);
         }
-        let (is_running, limit) = (self.is_running()?, timeouts.control_plane_component_health_check);
+        let (is_running, limit) = (self.is_running().await?, timeouts.control_plane_component_health_check);
         let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, limit);
         let disruption = self.disruption(is_running).await?;
         let witness =
@@ -234,7 +235,7 @@ impl<'a> Move<'a> {
         if has_control_plane && !self.is_healthy {
             self.wait_for_control_plane().await?;
         }
-        let (found, client) = (NodeAddresses::observe(host)?, connect(context).await?);
+        let (found, client) = (NodeAddresses::observe(host).await?, connect(context).await?);
         let (Relocation { run, moves, address }, name) =
             (&self.note.relocation, this_node::name_without_server(host));
         let mut of_others = Vec::new();
@@ -279,7 +280,7 @@ impl<'a> Move<'a> {
     }
 
     /// Takes the former addresses out of the certificates and the proxy, and ends the move. Returns why that has to wait.
-    pub async fn end(self) -> Result<Option<String>, ReaddressError> {
+    pub async fn end(mut self) -> Result<Option<String>, ReaddressError> {
         let context = self.context;
         if self.note.stage != Stage::Moved {
             return Ok(None);
@@ -287,7 +288,7 @@ impl<'a> Move<'a> {
         for (former, _) in self.moves().given_up().pairs() {
             proxy::forget_server(context, &former.to_string())?;
         }
-        let found = NodeAddresses::observe(context.host)?;
+        let found = NodeAddresses::observe(context.host).await?;
         let kept =
             self.note.relocation.former_addresses().into_iter().find(|former| found.of_host.contains(former));
         if let Some(former) = kept.filter(|_| !self.note.certificates.is_empty()) {
@@ -296,10 +297,11 @@ impl<'a> Move<'a> {
             )));
         }
         self.close_dead_connections(&found.of_host);
-        let left = NodeCertificates::load(context, !self.note.certificates.is_empty())
-            .await?
-            .set(&self.note.certificates)?;
+        let certificates = NodeCertificates::load(context, !self.note.certificates.is_empty()).await?;
+        let left = certificates.set(&self.note.next_certificates(&certificates.addresses()?))?;
         if !left.is_empty() {
+            self.note.awaits_signer = true;
+            self.note.save(context)?;
             return Ok(Some(format!(
                 "These certificates keep a former address: {}. To remove it, {}.",
                 left.join(", "),

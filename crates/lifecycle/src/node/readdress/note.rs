@@ -59,8 +59,14 @@ pub struct MoveNote {
     pub(super) files: BTreeSet<PathBuf>,
     /// In a swap: the last file whose change has begun, and the digest of its new content.
     pub(super) last_rewritten: Option<(PathBuf, String)>,
-    /// The addresses that the certificates have in the end.
+    /// The certificates that change, with the addresses that were planned for them.
     pub(super) certificates: CertificateAddresses,
+    /// The addresses that an earlier move has left in the certificates.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) obsolete: BTreeSet<IpAddr>,
+    /// Whether the move has ended, except that an external CA has yet to sign certificates without the former address.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_signer: bool,
     /// The name and the new peer URL of the etcd member, if the host had lost its address when the move began.
     pub(super) stopped_member: Option<(String, String)>,
     /// Whether the kubelet gets `--node-ip`, because it would choose another address.
@@ -84,6 +90,8 @@ impl MoveNote {
             files,
             last_rewritten: None,
             certificates,
+            obsolete: BTreeSet::new(),
+            awaits_signer: false,
             stopped_member: None,
             adds_node_ip: false,
             outdated_pods: None,

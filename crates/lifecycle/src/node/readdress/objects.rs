@@ -18,6 +18,8 @@ use crate::node::NodeError;
 
 /// How long the kubelet may take to report its address, and Pods to come back.
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// A kubelet reports its state every ten seconds.
+const READINESS_TIMEOUT: Duration = Duration::from_secs(25);
 /// The kinds in which administrators write the addresses of nodes.
 const SEARCHED: [(&str, &str); 6] = [
     ("v1", "ConfigMap"),
@@ -70,7 +72,6 @@ pub(super) async fn follow_host(
             {
                 format!("its kubelet reports {address}")
             }
-            _ if !is_ready(&found) && relocation.address.is_some() => "it is not ready".into(),
             _ => return Ok(found),
         };
         Err(ReaddressError::Unconfirmed { what, source: None })
@@ -104,7 +105,23 @@ pub(super) async fn follow_host(
             note.save(context)?;
         }
     }
-    replace_pods(context, client, &name, &pods).await
+    replace_pods(context, client, &name, &pods).await?;
+    if note.relocation.address.is_some() && !becomes_ready(context, client, &name).await {
+        context.tell(Event::warning("the node has moved, but is not ready; to see why: kubewright doctor"));
+    }
+    Ok(())
+}
+
+/// A node may not have been ready before its move, which must end all the same.
+async fn becomes_ready(context: Context<'_>, client: &Client, name: &str) -> bool {
+    let (deadline, mut poll) =
+        (Deadline::after(READINESS_TIMEOUT).told_to(&context.reporter), Poll::shared());
+    while !node(client, name).await.is_ok_and(|found| is_ready(&found)) {
+        if !poll.pause(deadline).await {
+            return false;
+        }
+    }
+    true
 }
 
 /// Tells Flannel which of the interface's addresses to use, if it has to choose or was told the former one.

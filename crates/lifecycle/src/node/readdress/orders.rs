@@ -1,6 +1,7 @@
 //! What `cluster apply` asks of a node while addresses change.
 
 use kubeadm::Context;
+use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -10,11 +11,14 @@ use super::note::Relocation;
 use super::plan::{ReaddressPlan, check_outage, plan_move};
 use super::{Move, connect};
 use crate::kubelet_serving::forget_addresses;
+use crate::node::KnownNode;
 
 /// One part of a move.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum MoveOrder {
+    /// Reads the machine IDs in the data of this node's etcd member, which needs no quorum. The answer is a list of [`KnownNode`].
+    StoredNodes,
     /// Checks the move. The answer is a [`ReaddressPlan`].
     Plan(Relocation),
     /// Checks that etcd keeps its quorum while this node restarts for a plan.
@@ -41,6 +45,19 @@ impl MoveOrder {
     /// Carries out the order, and returns its answer.
     pub async fn carry_out(self, context: Context<'_>) -> Result<Value, ReaddressError> {
         Ok(match self {
+            Self::StoredNodes => {
+                let contents =
+                    EtcdMemberHost::observe(context.host)?.and_then(|member| member.contents(context.host));
+                let known = contents
+                    .iter()
+                    .flat_map(|contents| contents.machine_ids())
+                    .filter(|(_, id)| !id.is_empty());
+                json!(Vec::from_iter(known.map(|(name, id)| KnownNode {
+                    name: name.into(),
+                    machine: id.into(),
+                    ..KnownNode::default()
+                })))
+            }
             Self::Plan(relocation) => {
                 let plan = plan_move(context, relocation, false).await?;
                 if !plan.has_moved() {

@@ -1,6 +1,5 @@
 //! Finds out what a move changes on this node, and checks that it can be made. Changes nothing.
 
-use std::net::IpAddr;
 use std::path::PathBuf;
 
 use cluster::api::address_moves::AddressMoves;
@@ -10,7 +9,7 @@ use cluster::kube::{Client, Connection};
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::Outage;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
-use kubeadm::certs::{CertificateAddresses, NodeCertificates};
+use kubeadm::certs::NodeCertificates;
 use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::{self_hosted, this_node};
 use kubeadm::situation::{Operation, SERVER_TIMEOUT, responding_server};
@@ -21,6 +20,7 @@ use super::addresses::NodeAddresses;
 use super::error::ReaddressError;
 use super::note::{MoveNote, Relocation, Stage};
 use super::{checks, files, objects};
+use crate::endpoint::proxy;
 use crate::node::{NodeError, standstill};
 
 /// What a move changes on this node.
@@ -102,22 +102,6 @@ impl MoveNote {
             .iter()
             .any(|path| manifests.iter().any(|manifest| manifest.file_name() == path.file_name()))
     }
-
-    /// The addresses that the certificates need next: during the move, the present ones too.
-    pub(super) fn next_certificates(&self, present: &CertificateAddresses) -> CertificateAddresses {
-        let mut next = self.certificates.clone();
-        for (name, addresses) in next.iter_mut().filter(|_| self.stage != Stage::Moved) {
-            let kept: Vec<IpAddr> = present
-                .get(name)
-                .into_iter()
-                .flatten()
-                .filter(|it| !addresses.contains(it))
-                .copied()
-                .collect();
-            addresses.extend(kept);
-        }
-        next
-    }
 }
 
 /// A client with this node's credentials for an API server that responds, at a new address if need be.
@@ -129,14 +113,32 @@ pub(super) async fn responding_client(
     if this_node::has_control_plane(context.host) && found.lost().next().is_none() {
         return responding_server(context.host).await;
     }
-    moved_client(context, moves).await
+    // The node's proxy may not know yet where its API servers are.
+    for server in [None].into_iter().chain(moved_servers(context, moves).iter().map(|url| Some(url.as_str())))
+    {
+        if let Some(client) = moved_client(context, moves, server).await {
+            return Some(client);
+        }
+    }
+    None
 }
 
-/// A client for the server that this node's kubeconfig names after the moves, if that responds.
-pub(super) async fn moved_client(context: Context<'_>, moves: &AddressMoves) -> Option<Client> {
+/// The new URLs of the API servers that move, as far as this node's proxy lists them.
+pub(super) fn moved_servers(context: Context<'_>, moves: &AddressMoves) -> Vec<String> {
+    let moving = proxy::servers(context).into_iter().flatten().filter(|server| moves.concerns(server));
+    moving.map(|server| format!("https://{}", moves.apply(&server))).collect()
+}
+
+/// A client for `server`, or else for the one that this node's kubeconfig names after the moves, if that responds.
+pub(super) async fn moved_client(
+    context: Context<'_>,
+    moves: &AddressMoves,
+    server: Option<&str>,
+) -> Option<Client> {
     let path = standstill::kubeconfig(context.host, None);
     let text = moves.apply(&String::from_utf8_lossy(&context.host.read_text(&path).ok()??));
-    let client = Client::from_kubeconfig(&text, &Connection::default()).await.ok()?;
+    let client =
+        Client::from_kubeconfig(&text, &Connection { server, ..Connection::default() }).await.ok()?;
     timeout(SERVER_TIMEOUT, client.health("/livez/ping")).await.ok()?.ok().map(|_| client)
 }
 
@@ -149,10 +151,11 @@ pub async fn plan_move(
     self_hosted::refuse::<NodeError>(context, "node readdress")?;
     Operation::Readdress.check(context).await?;
     let (host, moves) = (context.host, &relocation.moves);
-    let (found, has_control_plane) = (NodeAddresses::observe(host)?, this_node::has_control_plane(host));
+    let (found, has_control_plane) =
+        (NodeAddresses::observe(host).await?, this_node::has_control_plane(host));
     let client = responding_client(context, &found, moves).await;
-    if is_alone && !has_control_plane && client.is_none() {
-        return Err(checks::no_api_server());
+    if is_alone && !has_control_plane {
+        checks::require_api_servers(context, &relocation, client.as_ref()).await?;
     }
     let earlier = MoveNote::load(context)?;
     let resumed = earlier.clone().filter(|note| note.relocation == relocation);
@@ -169,7 +172,8 @@ pub async fn plan_move(
         }
     }
     let was_stopped = found.of_etcd.iter().any(|address| !found.of_host.contains(address))
-        || earlier.is_some_and(|note| note.stopped_member.is_some() && note.stage != Stage::Moved);
+        || found.is_unreachable
+        || earlier.as_ref().is_some_and(|note| note.stopped_member.is_some() && note.stage != Stage::Moved);
     let certificates = NodeCertificates::load(context, false).await?;
     let present = certificates.addresses()?;
     let note = match resumed {
@@ -178,16 +182,13 @@ pub async fn plan_move(
             stopped_member: EtcdMemberHost::observe(host)?
                 .filter(|_| was_stopped)
                 .map(|member| (member.name, moves.apply(&member.peer_url))),
-            certificates: present
-                .iter()
-                .filter_map(|(name, addresses)| Some((name.clone(), moved(addresses, moves)?)))
-                .collect(),
             adds_node_ip: relocation.address.is_some_and(|new| {
                 let of_name = host.resolve(&this_node::name_without_server(host)).unwrap_or_default();
                 found.needs_node_ip(&relocation.former_addresses(), new, &of_name)
             }),
             ..MoveNote::begin(relocation.clone(), files::own(context, moves)?)
-        },
+        }
+        .with_certificates(&present, earlier.as_ref()),
     };
     if note.adds_node_ip {
         KubeletService::observe(host).require_flags()?;
@@ -215,17 +216,8 @@ pub async fn plan_move(
 
 /// Fails if the control plane is running, has to restart, and etcd would lose its quorum.
 pub(super) async fn check_outage(context: Context<'_>, note: &MoveNote) -> Result<(), ReaddressError> {
-    if note.restarts_control_plane() && NodeAddresses::observe(context.host)?.lost().next().is_none() {
+    if note.restarts_control_plane() && NodeAddresses::observe(context.host).await?.lost().next().is_none() {
         Outage::of(&Component::ALL).check(context).await?;
     }
     Ok(())
-}
-
-/// The addresses of a certificate after the moves; `None` if none of them moves.
-fn moved(addresses: &[IpAddr], moves: &AddressMoves) -> Option<Vec<IpAddr>> {
-    let mut moved = Vec::new();
-    for address in addresses.iter().map(|address| moves.successor(*address)) {
-        moved.extend(Some(address).filter(|address| !moved.contains(address)));
-    }
-    (moved != addresses).then_some(moved)
 }

@@ -1,5 +1,6 @@
 //! Turns the arguments of `node readdress` into moves.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -34,25 +35,31 @@ pub async fn relocation_of(
         return Err(NodeError::NoNode { path: KUBELET_KUBECONFIG.into() }.into());
     }
     let (found, new, note) =
-        (NodeAddresses::observe(context.host)?, request.address, MoveNote::load(context)?);
+        (NodeAddresses::observe(context.host).await?, request.address, MoveNote::load(context)?);
     let earlier = note.as_ref().map(|note| &note.relocation);
     let asked: AddressMoves =
         [(former_address(context, request, &found, earlier).await?, new)].into_iter().collect();
     let noted = earlier.and_then(|earlier| earlier.address);
     let address = if request.is_of_other_node { noted } else { Some(new) };
+    let run = context.clock.now().to_string();
+    let by_itself =
+        Relocation { run, moves: asked.clone(), address: (!request.is_of_other_node).then_some(new) };
     let Some(MoveNote { relocation: earlier, stage, .. }) = note else {
-        return Ok((!asked.is_empty()).then(|| Relocation {
-            run: context.clock.now().to_string(),
-            moves: asked,
-            address,
-        }));
+        return Ok((!asked.is_empty()).then_some(by_itself));
     };
     let moves = earlier.moves.followed_by(&asked);
-    // An address that the host has given up may be another node's by now.
-    let is_stale =
-        stage == Stage::Moved && moves != earlier.moves && !earlier.keeps_former_address(&found.of_host);
+    if stage == Stage::Moved && moves == earlier.moves {
+        return Ok(Some(earlier));
+    }
+    // An address that the host has given up may be another node's by now, so only the certificates are still to lose it.
+    if stage == Stage::Moved
+        && !earlier.keeps_former_address(&found.of_host)
+        && !earlier.moves.reuses_address()
+    {
+        return Ok(Some(by_itself));
+    }
     let is_other_family = noted.is_some_and(|noted| Some(asked.successor(noted)) != address);
-    if is_stale || is_other_family || earlier.moves.reuses_address() || moves.reuses_address() {
+    if is_other_family || earlier.moves.reuses_address() || moves.reuses_address() {
         let reason = format!("an earlier move has not ended on this node: {}", earlier.moves);
         return Err(ReaddressError::refused(reason, "run the command of that move again first"));
     }
@@ -87,6 +94,18 @@ async fn former_address(
         earlier.and_then(|earlier| earlier.address).filter(|noted| noted.is_ipv6() == new.is_ipv6())
     {
         return Ok(noted);
+    }
+    let candidates: BTreeSet<IpAddr> =
+        found.configured().filter(|address| address.is_ipv6() == new.is_ipv6()).collect();
+    if candidates.len() > 1 && found.lost().next().is_none() {
+        let reason = format!(
+            "this node uses several addresses: {}",
+            Vec::from_iter(candidates.iter().map(ToString::to_string)).join(", ")
+        );
+        return candidates
+            .get(&new)
+            .copied()
+            .ok_or_else(|| ReaddressError::refused(reason, "name the one that changes with --from"));
     }
     let mut known = found.clone();
     if found.configured().next().is_none() {
