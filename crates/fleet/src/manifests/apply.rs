@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 use lifecycle::node::manifests::{
     ApplyProgress, Inventory, ManifestRequest, ObjectId, Objects, Obstacle, ReleaseRecord, RemovalOrder,
 };
+use serde_json::Value;
 
 use super::dropped::{Dropped, ReleaseFate};
 use super::helm::{HelmError, Release};
-use super::{digest_of_job, has_run};
+use super::{digest_of_job, has_run, without_expiry};
 use crate::FleetError;
 use crate::apply::Site;
 use crate::file::{Chart, ManifestEntry, State};
@@ -72,7 +73,7 @@ impl<'a> EntryRun<'a> {
     }
 
     fn apply_objects(&self, entry: &ManifestEntry) -> Result<(), FleetError> {
-        let (member, mut applied) = (self.site.connection, Vec::<ObjectId>::new());
+        let member = self.site.connection;
         let record = member
             .manifests::<Inventory>(ManifestRequest::Inventory)?
             .find(self.name)
@@ -80,7 +81,19 @@ impl<'a> EntryRun<'a> {
             .unwrap_or_default();
         let due: Vec<_> =
             entry.objects().iter().filter(|object| !has_run(&record, object)).cloned().collect();
-        let jobs: BTreeSet<String> = entry.objects().iter().filter_map(digest_of_job).collect();
+        // A Job that deletes itself could vanish before its failure is seen, so it gets that setting last.
+        let applied = self.apply_all(entry, &Vec::from_iter(due.iter().cloned().map(without_expiry)))?;
+        self.wait(|| member.manifests(ManifestRequest::Await(applied.clone())))?;
+        self.apply_all(
+            entry,
+            &Vec::from_iter(due.into_iter().filter(|object| digest_of_job(object).is_some())),
+        )?;
+        let jobs = entry.objects().iter().filter_map(digest_of_job).collect();
+        member.manifests(ManifestRequest::Finish { entry: self.name.into(), jobs })
+    }
+
+    fn apply_all(&self, entry: &ManifestEntry, due: &[Value]) -> Result<Vec<ObjectId>, FleetError> {
+        let (member, mut applied) = (self.site.connection, Vec::new());
         self.wait(|| {
             let objects = Objects {
                 all: due.get(applied.len()..).unwrap_or_default().to_vec(),
@@ -92,13 +105,7 @@ impl<'a> EntryRun<'a> {
             applied.extend(progress.applied);
             Ok(progress.obstacle)
         })?;
-        self.wait(|| {
-            member.manifests(ManifestRequest::Finish {
-                entry: self.name.into(),
-                objects: applied.clone(),
-                jobs: jobs.clone(),
-            })
-        })
+        Ok(applied)
     }
 
     fn deploy(&self, entry: &ManifestEntry, chart: &Chart) -> Result<(), FleetError> {
@@ -114,6 +121,9 @@ impl<'a> EntryRun<'a> {
                 .collect())
         };
         record(None)?;
+        // Helm upgrades from the last deployed revision, and would leave what a failed one has created.
+        let unfinished = member.observe_release(release)?.and_then(|state| state.unfinished_revision());
+        let of_unfinished = unfinished.map(ids_of).transpose()?.unwrap_or_default();
         member.manifests::<()>(ManifestRequest::ForgetInterrupted {
             entry: self.name.into(),
             namespace: release.namespace.into(),
@@ -124,12 +134,30 @@ impl<'a> EntryRun<'a> {
                 .identify(&release.dry_run(member, chart).map_err(failed)?, release.namespace)?
                 .into_iter()
                 .collect();
-            let objects = ids_of(state.base)?.difference(&next).cloned().collect();
-            let order = RemovalOrder { objects, release: Some(self.name.into()), ..RemovalOrder::default() };
-            member.manifests::<()>(ManifestRequest::Protect { entry: self.name.into(), order })?;
+            let of_base = ids_of(state.base)?;
+            let order = |former: BTreeSet<ObjectId>| RemovalOrder {
+                objects: former.difference(&next).cloned().collect(),
+                release: Some(self.name.into()),
+                ..RemovalOrder::default()
+            };
+            member.manifests::<()>(ManifestRequest::Protect {
+                entry: self.name.into(),
+                order: order(&of_base | &of_unfinished),
+            })?;
+            self.wait(|| {
+                member.manifests(ManifestRequest::Remove {
+                    entry: self.name.into(),
+                    order: order(&of_unfinished - &of_base),
+                })
+            })?;
         }
         release.deploy(member, chart, state.as_ref(), self.timeout).map_err(failed)?;
-        record(Some(ids_of(member.observe_release(release)?.map_or(0, |state| state.revision))?))
+        let revision = member.observe_release(release)?.map_or(0, |state| state.revision);
+        let deployed = release.objects(member, revision).map_err(failed)?;
+        if state.is_some() {
+            self.wait(|| member.manifests(ManifestRequest::RevertEdits(release.lasting(deployed.clone()))))?;
+        }
+        record(Some(member.identify(&deployed, release.namespace)?.into_iter().collect()))
     }
 
     fn record_release(&self, release: Option<ReleaseRecord>) -> Result<(), FleetError> {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use lifecycle::node::manifests::{
-    DEFINITION, ManifestRequest, ObjectComparison, ObjectFate, ObjectId, ObjectOutcome, Objects,
-    ReleaseState, RemovalOrder, changed_fields,
+    DEFINITION, ManifestRequest, ObjectComparison, ObjectFate, ObjectId, ObjectOutcome, ReleaseState,
+    RemovalOrder, changed_fields,
 };
 use serde_json::Value;
 
@@ -37,9 +37,13 @@ impl<'a> Comparison<'a> {
                 self.changes.faults.push(fault(name, message));
                 return Ok(None);
             }
-            present = release
-                .objects(member, state.base)
-                .map_err(|error| FleetError::helm(name, error.reason()))?;
+            for revision in [state.base].into_iter().chain(state.unfinished_revision()) {
+                present.extend(
+                    release
+                        .objects(member, revision)
+                        .map_err(|error| FleetError::helm(name, error.reason()))?,
+                );
+            }
             // Charts may render random values, so unchanged inputs are not rendered again.
             if let Some(ids) = recorded.as_ref().filter(|_| state.is_deployed_from(chart.inputs.expose())) {
                 self.claim(entry, ids.iter().cloned(), &present);
@@ -93,19 +97,14 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// What others have changed or deleted in the objects of a release. A finished Job may delete itself.
+/// What others have changed or deleted in the objects of a release.
 fn edits(
     member: &Connection,
     release: Release<'_>,
-    mut all: Vec<Value>,
+    all: Vec<Value>,
     notes: &mut Vec<Note>,
 ) -> Result<Vec<Difference>, FleetError> {
-    all.retain(|object| object["kind"] != "Job");
-    let compared: Vec<ObjectComparison> = member.manifests(ManifestRequest::Compare(Objects {
-        all,
-        namespace: release.namespace.into(),
-        is_of_release: true,
-    }))?;
+    let compared: Vec<ObjectComparison> = member.manifests(ManifestRequest::Compare(release.lasting(all)))?;
     for ObjectComparison { id, outcome } in &compared {
         if let ObjectOutcome::Refused { reason, .. } = outcome {
             notes.push(Note {

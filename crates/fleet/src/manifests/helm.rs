@@ -8,7 +8,7 @@ use std::time::Duration;
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use host::Secret;
 use kubeadm::config::object_file;
-use lifecycle::node::manifests::{ManifestRequest, ReleaseState, release_labels, without_secrets};
+use lifecycle::node::manifests::{ManifestRequest, Objects, ReleaseState, release_labels, without_secrets};
 use serde_json::{Value, json};
 
 use crate::connection::Connection;
@@ -93,6 +93,12 @@ impl<'a> Release<'a> {
     /// The objects of a revision.
     pub fn objects(self, member: &Connection, revision: u64) -> Result<Vec<Value>, HelmError> {
         objects(&self.run_in(member, &["get", "manifest", &format!("--revision={revision}")], None)?)
+    }
+
+    /// Those objects of the release that must stay as they are. A finished Job may delete itself.
+    pub fn lasting(self, mut all: Vec<Value>) -> Objects {
+        all.retain(|object| object["kind"] != "Job");
+        Objects { all, namespace: self.namespace.into(), is_of_release: true }
     }
 
     /// Installs or upgrades the release, and waits until it is ready.

@@ -110,6 +110,14 @@ fn digest_of_job(object: &Value) -> Option<String> {
     })
 }
 
+/// Makes such a Job stay. Other objects are returned as they are.
+fn without_expiry(mut object: Value) -> Value {
+    if digest_of_job(&object).is_some() {
+        object["spec"].as_object_mut().map(|spec| spec.remove("ttlSecondsAfterFinished"));
+    }
+    object
+}
+
 /// Whether an object is such a Job, and has run as it is now.
 fn has_run(record: &InventoryEntry, object: &Value) -> bool {
     digest_of_job(object).is_some_and(|digest| record.jobs.contains(&digest))

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::comparison::{MANAGER, Rejection};
-use super::{Cluster, Inventory, NodeError, ObjectId, Objects, Obstacle};
+use super::{Cluster, Inventory, NodeError, ObjectId, ObjectOutcome, Objects, Obstacle};
 
 /// How far a list of objects has been applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +53,31 @@ impl Cluster {
         Ok(progress)
     }
 
+    /// Undoes edits of a release's objects. Helm patches a custom resource only where two revisions differ.
+    pub(super) async fn revert_edits(&mut self, Objects { all, namespace, .. }: Objects) -> Option<Obstacle> {
+        for mut object in all {
+            let outcome = self.dry_run(&mut object, &namespace, true).await;
+            let revert = async {
+                // The plan has a note for each object that cannot be compared.
+                if let Ok(ObjectOutcome::Differs { .. }) = outcome
+                    && let Some(path) = self.locate(&mut object, &namespace).await?
+                {
+                    self.client.apply_server_side(&path, &object, MANAGER, Storage::Stored).await?;
+                }
+                Ok(())
+            };
+            if let Err(Rejection { reason, is_lasting }) = revert.await {
+                return Some(Obstacle { object: ObjectId::of(&object), reason, is_lasting });
+            }
+        }
+        None
+    }
+
     async fn apply_one(&self, path: &ObjectPath, mut object: Value) -> Result<(), Rejection> {
+        if let Some(job) = self.spent_job(path, &object).await? {
+            self.client.delete_with_dependents(path, &job["metadata"]["uid"]).await?;
+            return Err(Rejection { reason: "the earlier Job is being deleted".into(), is_lasting: false });
+        }
         if self
             .adapt(path, &mut object, false)
             .await?

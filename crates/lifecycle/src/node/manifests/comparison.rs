@@ -83,13 +83,16 @@ impl Cluster {
         comparisons
     }
 
-    async fn dry_run(
+    pub(super) async fn dry_run(
         &mut self,
         object: &mut Value,
         namespace: &str,
         is_of_release: bool,
     ) -> Result<ObjectOutcome, Rejection> {
         let Some(path) = self.locate(object, namespace).await? else { return Ok(ObjectOutcome::UnknownKind) };
+        if self.spent_job(&path, object).await?.is_some() {
+            return Ok(ObjectOutcome::Missing);
+        }
         if let Some((present, applied)) = self.adapt(&path, object, is_of_release).await? {
             let is_drift = !losing_managers(&present, &applied).is_empty();
             let fields = changed_fields(&substance(present), &substance(applied));
@@ -184,6 +187,9 @@ fn leave_to_controllers(object: &mut Value, present: &Value, losers: &[&str]) {
         .map(|number| format!("/webhooks/{number}/clientConfig/caBundle"))
         .collect();
     pointers.extend(["/spec/caBundle", "/spec/conversion/webhook/clientConfig/caBundle"].map(String::from));
+    if !has_injected_ca(present) {
+        pointers.clear();
+    }
     pointers.extend(object["aggregationRule"].is_object().then(|| "/rules".into()));
     pointers.extend(
         losers
@@ -207,6 +213,19 @@ fn leave_to_controllers(object: &mut Value, present: &Value, losers: &[&str]) {
     }
 }
 
+/// Whether another manager has set a CA certificate, but not the server that it is for.
+fn has_injected_ca(object: &Value) -> bool {
+    let others = object["metadata"]["managedFields"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|entry| entry["manager"] != MANAGER.name);
+    others.map(|entry| entry["fieldsV1"].to_string()).any(|fields| {
+        let has = |name: &str| fields.contains(&format!("\"f:{name}\""));
+        has("caBundle") && !has("service") && !has("url")
+    })
+}
+
 /// Redacts an error of the API server or of Helm. The API server quotes whole parts of an object, such as a Pod template.
 pub fn without_secrets(message: &str) -> String {
     let parts = message
@@ -222,7 +241,7 @@ pub fn without_secrets(message: &str) -> String {
 /// The fields in which two states of an object differ, without secrets.
 pub fn changed_fields(before: &Value, after: &Value) -> Vec<Altered> {
     let is_free_form = FREE_FORM.contains(&kind(after));
-    let [old, new] = [before, after].map(fields::of_value);
+    let [old, new] = [before, after].map(|object| fields::of_value(&with_empty_maps_as_text(object)));
     let names: BTreeSet<&String> =
         old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name)).collect();
     let change = |name: &&String| {
@@ -235,7 +254,22 @@ pub fn changed_fields(before: &Value, after: &Value) -> Vec<Altered> {
     changes.extend(
         (names.len() > FIELDS_SHOWN).then(|| hidden(format!("{} more fields", names.len() - FIELDS_SHOWN))),
     );
+    changes.extend(
+        (names.is_empty() && before != after).then(|| hidden("the order or the form of its values".into())),
+    );
     changes
+}
+
+/// An empty map is a value too: in a NetworkPolicy, it allows everything.
+fn with_empty_maps_as_text(value: &Value) -> Value {
+    match value {
+        Value::Object(fields) if fields.is_empty() => "{}".into(),
+        Value::Object(fields) => {
+            fields.iter().map(|(name, field)| (name.clone(), with_empty_maps_as_text(field))).collect()
+        }
+        Value::Array(items) => items.iter().map(with_empty_maps_as_text).collect(),
+        other => other.clone(),
+    }
 }
 
 #[cfg(test)]
@@ -252,6 +286,33 @@ mod tests {
         assert_eq!(shown, [HIDDEN, HIDDEN, "two"]);
         let secret = |value: &str| json!({ "kind": "Secret", "data": { "image": value } });
         assert_eq!(changed_fields(&secret("one"), &secret("two"))[0].to.as_deref(), Some(HIDDEN));
+    }
+
+    #[test]
+    fn objects_that_differ_have_a_changed_field() {
+        let names = |before, after| {
+            Vec::from_iter(changed_fields(&before, &after).into_iter().map(|field| field.name))
+        };
+        assert_eq!(names(json!({ "a": 1, "ingress": [{}] }), json!({ "a": 1 })), ["ingress[0]"]);
+        assert_eq!(
+            names(json!([{ "name": "a" }, { "name": "b" }]), json!([{ "name": "b" }, { "name": "a" }])).len(),
+            1
+        );
+        assert_eq!(names(json!({ "port": 80 }), json!({ "port": "80" })).len(), 1);
+    }
+
+    #[test]
+    fn a_ca_is_left_to_an_injector_but_not_to_the_creator_of_the_object() {
+        let bundle_after = |fields: Value| {
+            let present = json!({ "metadata": { "managedFields": [{ "manager": "other", "fieldsV1": { "f:spec": fields } }] }, "spec": { "caBundle": "old" } });
+            let mut object = json!({ "spec": { "caBundle": "new" } });
+            leave_to_controllers(&mut object, &present, &["other"]);
+            object["spec"]["caBundle"].take()
+        };
+        assert_eq!(
+            [json!({ "f:caBundle": {} }), json!({ "f:caBundle": {}, "f:service": {} })].map(bundle_after),
+            ["old", "new"]
+        );
     }
 
     #[test]

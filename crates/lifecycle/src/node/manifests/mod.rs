@@ -5,6 +5,8 @@
 mod application;
 mod comparison;
 mod inventory;
+mod jobs;
+mod network_parts;
 mod object_id;
 mod occupants;
 mod readiness;
@@ -56,8 +58,10 @@ pub enum ManifestRequest {
     Apply { entry: String, objects: Objects },
     /// Returns the [`Obstacle`] of the first object that is not ready.
     Await(Vec<ObjectId>),
-    /// Like [`Self::Await`]. If all objects are ready, the entry is recorded as finished, with these digests of Jobs.
-    Finish { entry: String, objects: Vec<ObjectId>, jobs: BTreeSet<String> },
+    /// Records an entry as finished, with these digests of Jobs.
+    Finish { entry: String, jobs: BTreeSet<String> },
+    /// Applies those objects of a release that differ, and returns the first [`Obstacle`].
+    RevertEdits(Objects),
     /// Returns the [`ObjectFate`] that each object would have.
     CheckRemoval(RemovalOrder),
     /// Deletes objects, and returns an [`Obstacle`] until they are gone.
@@ -88,9 +92,14 @@ pub async fn answer(context: Context<'_>, request: ManifestRequest) -> Result<Va
         ManifestRequest::Compare(objects) => json!(cluster.compare(objects).await),
         ManifestRequest::Apply { entry, objects } => json!(cluster.apply(&entry, objects).await?),
         ManifestRequest::Await(objects) => json!(cluster.first_obstacle(&objects).await),
-        ManifestRequest::Finish { entry, objects, jobs } => {
-            json!(cluster.finish(&entry, &objects, jobs).await?)
+        ManifestRequest::Finish { entry, jobs } => {
+            let finish = |inventory: &mut Inventory| {
+                let record = inventory.entry(&entry);
+                (record.is_finished, record.jobs) = (true, jobs);
+            };
+            json!(Inventory::change(&cluster.client, finish).await?)
         }
+        ManifestRequest::RevertEdits(objects) => json!(cluster.revert_edits(objects).await),
         ManifestRequest::CheckRemoval(order) => {
             json!(
                 cluster

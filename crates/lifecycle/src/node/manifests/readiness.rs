@@ -1,7 +1,5 @@
 //! Decides whether applied objects are ready.
 
-use std::collections::BTreeSet;
-
 use cluster::kube::{ApiError, ObjectPath};
 use kubeadm::config::object_file::kind;
 use kubeadm::network::{Kubelet, trouble};
@@ -10,7 +8,7 @@ use kubeadm::secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Cluster, DEFINITION, Inventory, NodeError, ObjectId};
+use super::{Cluster, DEFINITION, ObjectId};
 
 /// What keeps an entry from being finished.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,23 +22,6 @@ pub struct Obstacle {
 }
 
 impl Cluster {
-    pub(super) async fn finish(
-        &mut self,
-        entry: &str,
-        objects: &[ObjectId],
-        jobs: BTreeSet<String>,
-    ) -> Result<Option<Obstacle>, NodeError> {
-        let obstacle = self.first_obstacle(objects).await;
-        if obstacle.is_none() {
-            let record = |inventory: &mut Inventory| {
-                let record = inventory.entry(entry);
-                (record.is_finished, record.jobs) = (true, jobs);
-            };
-            Inventory::change(&self.client, record).await?;
-        }
-        Ok(obstacle)
-    }
-
     pub(super) async fn first_obstacle(&mut self, objects: &[ObjectId]) -> Option<Obstacle> {
         for id in objects {
             let found = self.unreadiness(id).await.unwrap_or_else(|error| Some((error.cause(), false)));
@@ -57,9 +38,8 @@ impl Cluster {
 
     /// Why an object is not ready, and whether it never will be.
     async fn unreadiness(&mut self, id: &ObjectId) -> Result<Option<(String, bool)>, ApiError> {
-        // A Job may have been deleted because it has finished.
         let Some((_, object)) = self.find(id).await? else {
-            return Ok((id.kind != "Job").then(|| ("it has been deleted".into(), true)));
+            return Ok(Some(("it has been deleted".into(), true)));
         };
         if let Some(failure) =
             condition(&object, "Failed").filter(|it| id.kind == "Job" && it["status"] == "True")

@@ -62,6 +62,11 @@ impl ReleaseState {
         self.is_pending() && self.inputs.is_some()
     }
 
+    /// The latest revision, if it is an upgrade that has failed or was stopped.
+    pub fn unfinished_revision(&self) -> Option<u64> {
+        (self.revision != self.base).then_some(self.revision)
+    }
+
     /// Whether somebody else has made the latest revision, for example by `helm rollback`.
     pub fn is_changed_by_others(&self) -> bool {
         self.inputs.is_none()

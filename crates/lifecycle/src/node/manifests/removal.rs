@@ -7,6 +7,7 @@ use kubeadm::network;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::network_parts::NetworkParts;
 use super::occupants::Leaving;
 use super::{Cluster, DEFINITION, Inventory, NodeError, ObjectId, Obstacle, failed};
 
@@ -88,9 +89,12 @@ impl Cluster {
         let is_doomed = |decision: &&Decision| decision.fate == ObjectFate::Deleted;
         let doomed: Vec<&Value> =
             decisions.iter().filter(is_doomed).filter_map(|it| Some(&it.found.as_ref()?.1)).collect();
-        let is_network = !order.is_absent
-            && !doomed.is_empty()
-            && runs_network(&doomed, &network::agents(&self.client).await?);
+        let network = if order.is_absent || doomed.is_empty() {
+            NetworkParts::default()
+        } else {
+            NetworkParts::observe(&self.client).await?
+        };
+        let is_network = network.is_run_by(&doomed);
         let objects = decisions
             .iter()
             .filter(is_doomed)
@@ -105,7 +109,7 @@ impl Cluster {
             let protected = |what: &str| ObjectFate::Protected(what.into());
             decision.fate = if order.is_absent {
                 self.fate_of_absent(object, &leaving).await?
-            } else if is_network {
+            } else if is_network || network.uses(object) {
                 protected("a part of the Pod network")
             } else if holds_data(object) || !self.is_built_in(object, &mut built_in).await? {
                 protected("an object that may hold data")
@@ -208,36 +212,9 @@ fn holds_data(object: &Value) -> bool {
         || object["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete"
 }
 
-/// Whether the objects include the cluster's network plugin, or the definition or resource of the operator that runs it.
-fn runs_network(objects: &[&Value], agents: &[Value]) -> bool {
-    agents.iter().map(|agent| &agent["metadata"]).any(|agent| {
-        let owner = &agent["ownerReferences"][0];
-        objects.iter().any(|object| {
-            let uid = &object["metadata"]["uid"];
-            *uid == agent["uid"]
-                || (owner.is_object()
-                    && (*uid == owner["uid"] || object["spec"]["names"]["kind"] == owner["kind"]))
-        })
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_operator_of_a_network_counts_as_the_network() {
-        let agent = json!({ "metadata": { "uid": "agent", "ownerReferences": [{ "kind": "Installation", "uid": "owner" }] } });
-        let with_uid = |uid: &str| json!({ "metadata": { "uid": uid } });
-        let definition =
-            json!({ "metadata": { "uid": "definition" }, "spec": { "names": { "kind": "Installation" } } });
-        let runs = |object: Value| runs_network(&[&object], std::slice::from_ref(&agent));
-        assert_eq!(
-            [with_uid("agent"), with_uid("owner"), definition, with_uid("other")].map(runs),
-            [true, true, true, false]
-        );
-        assert!(!runs_network(&[&with_uid("other")], &[with_uid("agent")]));
-    }
 
     #[test]
     fn a_stateful_set_that_takes_its_claims_along_holds_data() {
