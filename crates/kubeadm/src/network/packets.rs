@@ -44,6 +44,9 @@ fn usual(text: &str) -> Option<&'static str> {
             .map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
             .unwrap_or_default()
     };
+    if name == "calico" && value("calico_backend", "") == "vxlan" {
+        return Some("calico-vxlan");
+    }
     let mut rows = USUAL.iter().filter(|(network, ..)| *network == name);
     rows.all(|(_, entry, place, values)| values.contains(&value(entry, place).as_str())).then_some(name)
 }
@@ -68,7 +71,8 @@ mod tests {
         check("cilium", "routing-mode: tunnel, tunnel-protocol: vxlan, tunnel-port: '4789'", None);
         check("cilium", "routing-mode: native, tunnel-protocol: vxlan", None);
         check("calico-node", "calico_backend: bird", Some("calico"));
-        check("calico-node", "calico_backend: vxlan", None);
+        check("calico-node", "calico_backend: vxlan", Some("calico-vxlan"));
+        check("calico-node", "calico_backend: none", None);
         check("kube-flannel-ds", "net-conf.json: '{\"Backend\": {\"Type\": \"vxlan\"}}'", Some("flannel"));
         check(
             "kube-flannel-ds",
