@@ -23,10 +23,14 @@ fn plugins(look: &Look<'_>) -> Vec<Value> {
     }
 }
 
-/// `hostPort` needs the `portmap` plugin, except with Cilium.
+/// `hostPort` needs the `portmap` plugin, except where Cilium replaces kube-proxy.
 fn host_ports(look: &Look<'_>) -> Vec<Fault> {
     let plugins = plugins(look);
-    let does_it = |plugin: &Value| matches!(plugin["type"].as_str(), Some("portmap" | "cilium-cni"));
+    let pods = look.objects.as_ref().and_then(|objects| objects.own_pods.as_ref());
+    let has_kube_proxy =
+        pods.into_iter().flatten().any(|pod| pod["metadata"]["labels"]["k8s-app"] == "kube-proxy");
+    let does_it =
+        |plugin: &Value| plugin["type"] == "portmap" || (plugin["type"] == "cilium-cni" && !has_kube_proxy);
     if plugins.is_empty() || plugins.iter().any(does_it) {
         return Vec::new();
     }
@@ -36,7 +40,6 @@ fn host_ports(look: &Look<'_>) -> Vec<Fault> {
         pod["spec"]["hostNetwork"] != true
             && ports.any(|port| port["hostPort"].as_u64().is_some_and(|port| port > 0))
     };
-    let pods = look.objects.as_ref().and_then(|objects| objects.own_pods.as_ref());
     let Some(pod) = pods.into_iter().flatten().find(wants_port) else { return Vec::new() };
     let name = |field: &str| pod["metadata"][field].as_str().unwrap_or_default();
     let message = format!(
