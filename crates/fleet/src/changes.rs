@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use kubeadm::network::Source;
 use lifecycle::node::own_settings::{OwnChanges, OwnSettings, Phase, Received};
+use lifecycle::node::shared_settings::NETWORK;
 
 use crate::FleetError;
 use crate::agent::Question;
@@ -123,14 +124,21 @@ impl Fleet<'_> {
 
     /// Installs the Pod network of the cluster file, or applies a new manifest of the existing one.
     pub(crate) fn apply_network(&self, site: Site<'_>) -> Result<(), FleetError> {
-        let running = self.ask_fields(site.connection)?.plugin_version;
+        let present = self.ask_fields(site.connection)?;
+        site.connection.query::<()>(&Question::RememberFields { fields: present.before_network_change() })?;
+        let before_failure = present.version_before_failed_change();
+        let running = before_failure.or(present.plugin_version.as_deref());
+        // The way back drops the settings of the manifest that has failed.
+        let goes_back = before_failure.is_some()
+            && present.remembered.get(NETWORK).is_some_and(|it| it == self.file.network_identity());
         self.with_network(site.connection, |network| {
             let Some(network) = network else { return Ok(()) };
             // Unless the file names a version, a running network keeps its own.
             let kept = running
                 .map(|version| format!("{network}@{version}"))
                 .filter(|it| matches!(Source::parse(it), Source::Known(..)));
-            site.operate(&["network", "apply", kept.as_deref().unwrap_or(network)], &[])
+            let words = ["network", "apply", kept.as_deref().unwrap_or(network)];
+            site.operate(&Vec::from_iter(words.into_iter().chain(goes_back.then_some("--force"))), &[])
         })
     }
 

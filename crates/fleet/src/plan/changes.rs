@@ -268,7 +268,8 @@ impl Consequences {
             return true;
         };
         let name = &found.name;
-        if former == Some(&found.identity) {
+        let has_failed = seen.cluster.version_before_failed_change().is_some();
+        if former == Some(&found.identity) && !has_failed {
             return true;
         }
         let is_other =
@@ -308,7 +309,7 @@ impl Consequences {
         }
         match (former, plugin) {
             // An earlier release installed the plugin without recording it.
-            (None, Some(_)) if !names_other_version => {}
+            (None, Some(_)) if !names_other_version && !has_failed => {}
             // The Pods may have a network that needs no plugin in the cluster.
             (None, None) => {
                 self.note(None, NETWORK, format!("is {name}, but the cluster has no network plugin"), APPLY);
@@ -316,6 +317,7 @@ impl Consequences {
             }
             (former, _) => {
                 let from = former.or(running.as_ref()).cloned().filter(|former| !former.is_empty());
+                let from = if has_failed { Some("what a failed run has left".into()) } else { from };
                 let altered = Altered { name: NETWORK.into(), from, to: Some(found.identity.clone()) };
                 self.step(member, Action::ApplyNetwork, Kind::Setting, &[altered]);
             }

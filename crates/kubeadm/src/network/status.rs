@@ -40,6 +40,8 @@ pub struct Plugin {
     pub available: u64,
     /// The DaemonSet controller has not observed the latest change yet.
     pub is_new: bool,
+    /// Grows with each change of the DaemonSet.
+    pub generation: u64,
 }
 
 impl Plugin {
@@ -216,6 +218,7 @@ pub(super) fn plugin(agent: Agent<'_>) -> Plugin {
         wanted: status("desiredNumberScheduled"),
         updated: status("updatedNumberScheduled"),
         available: status("numberAvailable"),
+        generation: object["metadata"]["generation"].as_u64().unwrap_or_default(),
         is_new: object["metadata"]["generation"].as_u64() > Some(status("observedGeneration")),
     }
 }

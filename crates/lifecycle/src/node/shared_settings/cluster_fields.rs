@@ -15,6 +15,8 @@ use crate::node::remove::administrator;
 
 /// The key under which the cluster records its Pod network.
 pub const NETWORK: &str = "network";
+/// Until a change of the Pod network has succeeded, this key has the plugin's former generation and version.
+const NETWORK_BEFORE: &str = "networkBeforeChange";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -27,6 +29,8 @@ pub struct ClusterFields {
     pub plugin: Option<String>,
     /// The version of that plugin.
     pub plugin_version: Option<String>,
+    /// The generation of that plugin's DaemonSet.
+    pub plugin_generation: u64,
     /// The Helm release or the operator that manages that plugin.
     pub plugin_manager: Option<String>,
     /// The name of that plugin with its variant, such as `calico-vxlan`, if the variant cannot change.
@@ -35,6 +39,24 @@ pub struct ClusterFields {
     pub serves_windows: bool,
     /// The values last applied from the file, by field. Empty for clusters created by earlier releases.
     pub remembered: BTreeMap<String, String>,
+}
+
+impl ClusterFields {
+    /// The values to record before the Pod network changes.
+    pub fn before_network_change(&self) -> BTreeMap<String, String> {
+        let mut fields = self.remembered.clone();
+        let version = self.plugin_version.as_deref().unwrap_or_default();
+        fields
+            .entry(NETWORK_BEFORE.into())
+            .or_insert_with(|| format!("{} {version}", self.plugin_generation));
+        fields
+    }
+
+    /// If a run has changed the Pod network and then failed: the plugin's former version, which may be empty.
+    pub fn version_before_failed_change(&self) -> Option<&str> {
+        let (generation, version) = self.remembered.get(NETWORK_BEFORE)?.split_once(' ')?;
+        (generation != self.plugin_generation.to_string()).then_some(version)
+    }
 }
 
 /// Reads the values from this machine's cluster. `network` is the Pod network that the file names now.
@@ -52,17 +74,20 @@ pub async fn cluster_fields(context: Context<'_>, network: &str) -> Result<Clust
     let failed = |source| NodeError::Api { context: "cannot look at the Pod network".into(), source };
     let serves_windows = network::serves_windows(&client).await.map_err(failed)?;
     let (mut plugin, mut plugin_choice) = (None, None);
-    if remembered.get(NETWORK).map_or("", String::as_str) != network {
+    if remembered.get(NETWORK).map_or("", String::as_str) != network
+        || remembered.contains_key(NETWORK_BEFORE)
+    {
         plugin = network::observe(&client).await.map_err(failed)?.plugin;
         plugin_choice = network::running_choice(&client).await.map_err(failed)?.map(str::to_owned);
     }
-    let (plugin, plugin_version, plugin_manager) =
-        plugin.map(|it| (Some(it.title), it.version, it.manager)).unwrap_or_default();
+    let (plugin, plugin_version, plugin_generation, plugin_manager) =
+        plugin.map(|it| (Some(it.title), it.version, it.generation, it.manager)).unwrap_or_default();
     Ok(ClusterFields {
         endpoint,
         pod_range,
         plugin,
         plugin_version,
+        plugin_generation,
         plugin_manager,
         plugin_choice,
         serves_windows,
