@@ -41,6 +41,8 @@ pub enum Error {
     File { path: std::path::PathBuf, source: io::Error },
     #[error("expected: {fact}; found: {found}")]
     Scenario { fact: String, found: String },
+    #[error("the test lacks one of its machines")]
+    MissingMachine,
     #[error("this step failed: {place}")]
     Step { place: String, source: Box<Error> },
     #[error(transparent)]

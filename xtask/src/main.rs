@@ -17,6 +17,7 @@ mod jobs;
 mod memory;
 mod private_keys;
 mod progress;
+mod requirements;
 mod story;
 
 use std::process::ExitCode;

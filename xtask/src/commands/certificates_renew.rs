@@ -183,7 +183,7 @@ impl Watch {
 fn live(cluster: &Cluster<'_>, times: &Times, watch: &mut Watch, story: &mut Story<'_>) -> Result<(), Error> {
     let all: Vec<&Machine> = cluster.machines_of(Role::ControlPlane).collect();
     let first = cluster.first()?;
-    let [others @ .., last] = all.as_slice() else { return Ok(()) };
+    let [others @ .., last] = all.as_slice() else { return Err(Error::MissingMachine) };
     let started = processes(first)?;
     watch.look_for(times.quiet, &all, Some(first))?;
     story.tell("nothing, for", &minutes(times.quiet));

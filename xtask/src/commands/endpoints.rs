@@ -284,7 +284,7 @@ fn leave(cluster: &Cluster<'_>, endpoint: &str, kind: Endpoint, story: &mut Stor
     let (first, worker) = (cluster.first()?, worker(cluster)?);
     let address = first.addresses().v4.to_string();
     let staying: Vec<&Machine> = cluster.machines_of(Role::ControlPlane).skip(1).collect();
-    let [second, ..] = staying.as_slice() else { return Ok(()) };
+    let [second, ..] = staying.as_slice() else { return Err(Error::MissingMachine) };
     let mut writer = Writer::begin_on(worker, second, &format!("https://{endpoint}"), Reads::Each)?;
     let begin = Instant::now();
     first.command(&[KUBEWRIGHT, "reset", "--force"]).timeout(STEP_TIMEOUT).succeed()?;

@@ -156,7 +156,7 @@ impl Stage<'_> {
     }
 
     fn reboot(&mut self) -> Result<(), Error> {
-        let Some(member) = self.members.first().copied() else { return Ok(()) };
+        let Some(member) = self.members.first().copied() else { return Err(Error::MissingMachine) };
         member.kill().map_err(ExecError::from)?;
         self.stores_an_event("while a member is off")?;
         self.diagnosed("while a member is off", "doctor.etcd-for-events-failing")?;

@@ -140,7 +140,7 @@ impl Stand<'_> {
     fn use_and_leave(&self) -> Result<(f64, f64), Error> {
         let cluster = self.cluster;
         let planes: Vec<&Machine> = cluster.machines_of(Role::ControlPlane).collect();
-        let [first, second] = planes.as_slice() else { return Ok((0.0, 0.0)) };
+        let [first, second] = planes.as_slice() else { return Err(Error::MissingMachine) };
         let begin = Instant::now();
         cluster.init_with(&add_fields(
             &cluster.init_config()?,
@@ -199,7 +199,7 @@ impl Stand<'_> {
 }
 
 fn by_phases(stand: &Stand<'_>) -> Result<(), Error> {
-    let Some(first) = stand.etcd.first() else { return Ok(()) };
+    let Some(first) = stand.etcd.first() else { return Err(Error::MissingMachine) };
     stand.cluster.let_in(first)?;
     let kubelet = format!(
         "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nauthentication:\n  anonymous: {{enabled: false}}\n  webhook: \

@@ -139,7 +139,7 @@ impl Installation<'_> {
         let rootfs = components::ensure_debian(&lab.dirs().cache, system.debian, &mut progress)?;
         let name = "installation".parse()?;
         let (_claim, machines) = plain_machines(lab, &rootfs, &name, &["first", "second"])?;
-        let [first, second] = &machines[..] else { return Ok(()) };
+        let [first, second] = &machines[..] else { return Err(Error::MissingMachine) };
         for machine in [first, second] {
             self.step(machine, "nothing is installed", system.base)?;
         }

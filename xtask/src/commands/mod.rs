@@ -2,7 +2,7 @@
 //!
 //! `table.rs` lists the commands, and `campaigns.rs` the campaigns.
 
-mod all;
+pub mod all;
 mod bench;
 pub mod build;
 pub mod campaigns;
@@ -50,7 +50,7 @@ pub mod table;
 mod test;
 mod thin_hosts;
 mod through;
-mod together;
+pub mod together;
 mod upgrade_choices;
 mod upgrade_faults;
 mod upgrade_gates;

@@ -44,7 +44,7 @@ pub fn become_node(lab: &Lab, set: &ComponentSet, bundle: &Path, progress: &Prog
     let tell = |line: &str| progress.tell(line);
     let name = "offline".parse()?;
     let (_claim, machines) = plain_machines(lab, &set.rootfs, &name, &["plain"])?;
-    let [machine] = &machines[..] else { return Ok(()) };
+    let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
     let step = |what: &str, command: &[&str]| -> Result<String, Error> {
         let begin = Instant::now();
         let output = machine.command(command).timeout(STEP_TIMEOUT).succeed()?.text();

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build, proxied};
 use crate::arguments::{Arguments, Flag};
+use crate::documents::records::MISSED;
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::{eventually, prepared_machines};
@@ -228,6 +229,6 @@ fn number(text: &str) -> Result<f64, Error> {
 
 /// A measured value beside its aim. A missed aim is recorded, and does not end the campaign.
 fn against(value: f64, aim: f64, unit: &str) -> String {
-    let missed = if value > aim { ", **missed**" } else { "" };
+    let missed = if value > aim { format!(", {MISSED}") } else { String::new() };
     format!("{value:.1} {unit} (aim: at most {aim}{missed})")
 }

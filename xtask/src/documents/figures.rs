@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use super::blocks::{Block, update};
 use super::records::{Part, Record};
-use super::{Generated, in_tree, read};
+use super::{Generated, claims, in_tree, read, write};
 use crate::commands::campaigns::CAMPAIGNS;
 use crate::error::Error;
 
@@ -28,6 +28,11 @@ pub fn generate() -> Result<[Generated; 2], Error> {
     Ok([page("docs/results.md", results()?)?, page("README.md", [("figures", headlines()?)].into())?])
 }
 
+/// Writes both pages, after a verdict has changed.
+pub fn publish() -> Result<(), Error> {
+    generate()?.iter().try_for_each(|page| write(&in_tree(&page.path), &page.text))
+}
+
 fn page(path: &str, blocks: BTreeMap<&str, String>) -> Result<Generated, Error> {
     let blocks = blocks.into_iter().map(|(name, text)| Block { name: name.to_lowercase(), text });
     let text = blocks.fold(read(&in_tree(path))?, |page, block| update(&page, &block));
@@ -42,8 +47,8 @@ fn results() -> Result<BTreeMap<&'static str, String>, Error> {
     for campaign in CAMPAIGNS {
         let (name, record) = (campaign.name, Record::of(campaign.name)?);
         unknown += usize::from(record.parts.is_empty());
-        for Part { arguments, commit, passed, seconds, .. } in &record.parts {
-            let (verdict, minutes) = (if *passed { "passed" } else { "**failed**" }, seconds.div_ceil(60));
+        for part @ Part { arguments, commit, seconds, .. } in &record.parts {
+            let (verdict, minutes) = (part.verdict(), seconds.div_ceil(60));
             let _ = writeln!(
                 verdicts,
                 "| [{name}](../tests/results/{name}.toml) | {arguments} | {verdict} | {commit} | {minutes} min |"
@@ -58,6 +63,7 @@ fn results() -> Result<BTreeMap<&'static str, String>, Error> {
     }
     let _ = write!(verdicts, "\nCampaigns without a recorded verdict: {unknown} of {}.", CAMPAIGNS.len());
     blocks.insert("verdicts", verdicts);
+    blocks.insert("claims", claims::render()?);
     Ok(blocks)
 }
 

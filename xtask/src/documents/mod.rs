@@ -4,6 +4,7 @@
 mod addresses;
 mod blocks;
 mod campaigns;
+mod claims;
 pub mod figures;
 #[cfg(test)]
 mod links;

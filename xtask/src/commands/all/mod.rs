@@ -3,10 +3,12 @@
 mod plan;
 
 use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
 use std::process::{self, ExitCode};
 use std::time::Instant;
 
 use self::plan::Plan;
+use super::build::{self, BuildIdentity};
 use super::campaigns::CAMPAIGNS;
 use super::{BUILD, answer, expect};
 use crate::arguments::{Arguments, Flag};
@@ -55,22 +57,41 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 changes.is_empty(),
                 &changes,
             )?;
-            let program = arguments.text(PROGRAM.name).filter(|_| !plan.needs_failpoints(&part));
-            let part =
-                Part { sample: !plan.parts(false).contains(&part), ..run_part(campaign, part, program)? };
+            let program = program_for(campaign, &arguments, plan.needs_failpoints(&part))?;
+            let part = Part {
+                sample: !plan.parts(false).contains(&part),
+                ..run_part(campaign, part, program.as_deref())?
+            };
             if arguments.has(SHORT.name) && part.seconds > plan.minutes * 60 {
                 progress.tell(&format!("{line}: took longer than its minutes in tests/campaigns.toml"));
             }
-            failed.extend((!part.passed).then_some(line));
+            failed.extend((!part.has_passed()).then_some(line));
             // Another part may have ended meanwhile, in another process.
             let mut record = Record::of(campaign.name)?;
             add(&mut record, part, &plan);
             record.store(campaign.name)?;
-            figures::generate()?.iter().try_for_each(|page| write(&in_tree(&page.path), &page.text))?;
+            figures::publish()?;
         }
     }
     failed.iter().for_each(|line| println!("failed: {line}"));
     Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// The build that a part tests. `None` if its campaign takes no `--program`.
+fn program_for(
+    campaign: &Command,
+    arguments: &Arguments,
+    needs_failpoints: bool,
+) -> Result<Option<PathBuf>, Error> {
+    let build =
+        || if needs_failpoints { build::for_this_machine(&["failpoints"]) } else { build::chosen(arguments) };
+    campaign.accepts(&format!("{} FILE", PROGRAM.name)).then(build).transpose()
+}
+
+/// Whether the latest run of each part of a campaign has passed. Samples do not count.
+pub fn has_passed_whole(campaign: &str) -> Result<bool, Error> {
+    let plan = Plan::read()?.remove(campaign).unwrap_or_default();
+    Ok(due(&plan, false, &Record::of(campaign)?, |_| true).is_empty())
 }
 
 /// Records how a part has ended. A campaign that has passed whole replaces its earlier samples and figures.
@@ -86,15 +107,22 @@ fn add(record: &mut Record, part: Part, plan: &Plan) {
 
 /// The parts that have not passed. A campaign that has passed whole needs no sample.
 fn due(plan: &Plan, is_short: bool, record: &Record, is_current: impl Fn(&Part) -> bool) -> Vec<String> {
-    let has_passed =
-        |part: &String| record.parts.iter().any(|it| it.passed && it.arguments == *part && is_current(it));
+    let has_passed = |part: &String| {
+        record.parts.iter().any(|it| it.has_passed() && it.arguments == *part && is_current(it))
+    };
     let is_whole = plan.parts(false).iter().all(has_passed);
     plan.parts(is_short).into_iter().filter(|part| !is_whole && !has_passed(part)).collect()
 }
 
 /// Runs a part in a process of its own, which cannot take the others down.
-fn run_part(campaign: &Command, arguments: String, program: Option<&str>) -> Result<Part, Error> {
-    let commit = git(&["log", "-1", "--format=%h"], &[])?.trim().to_owned();
+fn run_part(campaign: &Command, arguments: String, program: Option<&Path>) -> Result<Part, Error> {
+    let BuildIdentity { commit, sha256 } = match program {
+        Some(program) => BuildIdentity::of(program)?,
+        None => BuildIdentity {
+            commit: git(&["log", "-1", "--format=%h"], &[])?.trim().into(),
+            sha256: String::new(),
+        },
+    };
     let failed = |source| Error::Build { command: format!("cargo xtask campaign {}", campaign.name), source };
     let xtask = std::env::current_exe().map_err(failed)?;
     let report = xtask.with_file_name(format!("report-{}.md", campaign.name));
@@ -105,8 +133,8 @@ fn run_part(campaign: &Command, arguments: String, program: Option<&str>) -> Res
     if campaign.accepts(&format!("{} FILE", WRITE.name)) {
         command.arg(WRITE.name).arg(&report);
     }
-    if let Some(program) = program.filter(|_| campaign.accepts(&format!("{} FILE", PROGRAM.name))) {
-        command.args([PROGRAM.name, program]);
+    if let Some(program) = program {
+        command.arg(PROGRAM.name).arg(program);
     }
     let begin = Instant::now();
     let mut child = command.stdout(process::Stdio::piped()).spawn().map_err(failed)?;
@@ -122,7 +150,16 @@ fn run_part(campaign: &Command, arguments: String, program: Option<&str>) -> Res
         figures =
             format!("It ended with:\n\n{}", lines.rchunks(LAST_LINES).next().unwrap_or_default().concat());
     }
-    Ok(Part { arguments, sample: false, commit, machine: origin::machine(), passed, seconds, figures })
+    Ok(Part {
+        arguments,
+        sample: false,
+        commit,
+        sha256,
+        machine: origin::machine(),
+        passed,
+        seconds,
+        figures,
+    })
 }
 
 fn git(arguments: &[&str], paths: &[String]) -> Result<String, Error> {

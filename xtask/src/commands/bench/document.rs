@@ -4,6 +4,7 @@ use super::PHASE;
 use super::pairs::{Arm, Pair};
 use super::statistics::{Ratio, Summary};
 use super::{floor, phases};
+use crate::documents::records::MISSED;
 
 /// The conditions of a measurement, as names and values.
 pub type Circumstances = [(&'static str, String)];
@@ -128,7 +129,7 @@ fn render_row(row: &Row, pairs: &[Pair]) -> String {
         {
             format!("{target:.2}, at the floor")
         }
-        Some(target) => format!("{target:.2}, **missed**"),
+        Some(target) => format!("{target:.2}, {MISSED}"),
     };
     format!(
         "| {} | {} | {} | {} | {} | {} | {target} |\n",

@@ -1,6 +1,7 @@
 //! Builds the programs of this repository.
 
 mod c_compiler;
+mod identity;
 mod target;
 
 use std::io;
@@ -8,6 +9,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 pub use c_compiler::variables as variables_of_c;
+pub use identity::BuildIdentity;
 pub use target::{MAC, TARGETS, Target, WINDOWS};
 
 use super::BUILD;

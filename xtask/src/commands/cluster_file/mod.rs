@@ -119,7 +119,7 @@ fn judge_zones(trial: &Trial<'_>, control_planes: usize) -> Result<(), Error> {
 
 /// Generates a cluster file from the running cluster.
 fn describe_again(trial: &Trial<'_>) -> Result<(), Error> {
-    let Some(first) = trial.machines.first() else { return Ok(()) };
+    let Some(first) = trial.machines.first() else { return Err(Error::MissingMachine) };
     let place = trial.place.display();
     let file = trial.place.join("adopted.yaml");
     let mut command = Command::new(&trial.program);

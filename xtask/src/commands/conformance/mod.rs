@@ -163,7 +163,7 @@ fn test(cluster: &Cluster<'_>, program: &Path, bundle: &Path, chosen: &[&str]) -
     Report::parse(&report)
 }
 
-/// Returns the table, and whether the same tests pass on both clusters.
+/// Returns the table, and whether the same tests pass on both clusters, and at least one.
 pub fn compare(reports: &[(&str, Report)]) -> (String, bool) {
     let mut body = String::from("| cluster of | passed | failed | skipped | time |\n|---|---|---|---|---|\n");
     for (name, report) in reports {
@@ -192,6 +192,9 @@ pub fn compare(reports: &[(&str, Report)]) -> (String, bool) {
     let names = |tests: &[Test]| tests.iter().map(|test| test.name.clone()).collect::<BTreeSet<_>>();
     let mut passed = reports.iter().map(|(_, report)| names(&report.passed));
     let first = passed.next();
+    if first.as_ref().is_none_or(BTreeSet::is_empty) {
+        return (body + "\n**No test has passed.**\n", false);
+    }
     let is_same = passed.all(|other| Some(&other) == first.as_ref());
     body.push_str(if is_same {
         "\nThe same tests pass on both clusters.\n"
@@ -236,6 +239,7 @@ mod tests {
         let (body, is_same) = compare(&[("A", report(&["x"], &["y"])), ("B", report(&["x"], &["y"]))]);
         assert!(is_same && body.contains("| A | 1 | 1 | 0 | 1 min 1 s |"), "{body}");
         assert!(body.contains("| y | A: failed: a\\|b<br>B: failed: a\\|b |"), "{body}");
+        assert!(!compare(&[("A", report(&[], &["y"])), ("B", report(&[], &["y"]))]).1);
         assert!(!compare(&[("A", report(&["x", "y"], &[])), ("B", report(&["x"], &["y"]))]).1);
     }
 }

@@ -27,7 +27,7 @@ const READY: &str = "kubewright network status --wait 5m && kubectl --kubeconfig
 pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Path) -> Result<(), Error> {
     let flannel = ensure_flannel(&lab.dirs().cache, &set.version, &mut { progress })?;
     let (_claim, machines) = plain_machines(lab, &set.rootfs, &"readme".parse()?, &["plain"])?;
-    let [machine] = &machines[..] else { return Ok(()) };
+    let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
     machine.copy_in(program, "/usr/local/bin/kubewright", 0o755)?;
     machine.copy_in(&build::tool("publisher")?, "/root/publisher", 0o755)?;
     machine.send(sites, "/root/sites")?;

@@ -19,7 +19,7 @@ const LET_IN: &str = "mkdir -p /root/.ssh && cat >/root/.ssh/authorized_keys && 
 pub fn run(stage: &Stage<'_>) -> Result<(), Error> {
     let program = ensure()?;
     let (_claim, machines) = stage.boot()?;
-    let [first, second] = &machines[..] else { return Ok(()) };
+    let [first, second] = &machines[..] else { return Err(Error::MissingMachine) };
     let (key, inventory) = (stage.work.join("key"), stage.work.join("inventory.ini"));
     answer(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key))?;
     let file = |path: PathBuf| move |source| Error::File { path, source };

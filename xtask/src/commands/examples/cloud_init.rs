@@ -20,7 +20,7 @@ const LOG: &str = "/var/log/cloud-init-output.log";
 
 pub fn run(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot()?;
-    let [first, second] = &machines[..] else { return Ok(()) };
+    let [first, second] = &machines[..] else { return Err(Error::MissingMachine) };
     boot(stage, first, &read(&in_tree("examples/cloud-init/first-node.yaml"))?)?;
     let printed =
         stage.step(first, "a command for others", "kubewright token create --print-join-command")?;

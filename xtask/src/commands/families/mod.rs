@@ -178,7 +178,7 @@ impl Trial<'_> {
         let rootfs = components::ensure_debian(&lab.dirs().cache, family.debian, &mut progress)?;
         let name = "families".parse()?;
         let (_claim, machines) = plain_machines(lab, &rootfs, &name, &["node"])?;
-        let [machine] = &machines[..] else { return Ok(()) };
+        let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
         machine.copy_in(self.program, "/root/kubewright", 0o755)?;
         machine.copy_in(self.bundle, "/root/node.bundle", 0o600)?;
         if family.source == FROM_PACKAGES {

@@ -76,7 +76,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let spec =
         ClusterSpec { workers: 2, ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone())) };
     let cluster = prepared_machines(&lab, &set, &spec)?;
-    let [first, one, other] = cluster.machines() else { return Ok(ExitCode::FAILURE) };
+    let [first, one, other] = cluster.machines() else { return Err(Error::MissingMachine) };
     let trial = Trial { cluster: &cluster, first, progress: &progress };
     trial.control_plane()?;
     if !arguments.has(OPENRC.name) {

@@ -69,7 +69,7 @@ pub fn run(
     let rootfs = ensure_debian(&lab.dirs().cache, debian, &mut progress)?;
     let claim = trial.cluster.claim();
     let machines = add_plain(claim, &[set.node_layer.clone(), rootfs], &["w3"])?;
-    let [worker] = &machines[..] else { return Ok(()) };
+    let [worker] = &machines[..] else { return Err(Error::MissingMachine) };
     worker.copy_in(program, "/usr/bin/kubewright", 0o755)?;
     prepare(trial, set, worker)?;
 

@@ -33,7 +33,7 @@ pub fn run(
     let bundle = ensure_bundle(program, &set.version, &[])?;
     let name = "pod-network".parse()?;
     let (_claim, machines) = plain_machines(lab, &set.rootfs, &name, &["first", "second"])?;
-    let [first, second] = &machines[..] else { return Ok(()) };
+    let [first, second] = &machines[..] else { return Err(Error::MissingMachine) };
 
     for machine in [first, second] {
         machine.copy_in(&bundle, "/root/node.bundle", 0o600)?;

@@ -93,7 +93,7 @@ impl Trial<'_> {
         let rootfs = components::ensure_debian(&lab.dirs().cache, debian, &mut progress)?;
         let name = "runtimes".parse()?;
         let (_claim, machines) = plain_machines(lab, &rootfs, &name, &["node"])?;
-        let [machine] = &machines[..] else { return Ok(()) };
+        let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
         machine.copy_in(self.program, PROGRAM, 0o755)?;
         machine.copy_in(self.bundle, BUNDLE, 0o600)?;
         if !case.programs.is_empty() {

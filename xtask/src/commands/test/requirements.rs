@@ -1,42 +1,21 @@
 //! Checks `tests/requirements.toml`, which maps each requirement to the tests that cover it, against this run.
 
-use std::collections::BTreeMap;
-
-use serde::Deserialize;
-
 use super::report::{Outcome, Report};
-use crate::documents::{in_tree, read_toml};
 use crate::error::Error;
+use crate::requirements::Requirements;
 
-const PATH: &str = "tests/requirements.toml";
 /// At the end of a test name, matches all tests with that prefix.
 const ANY: char = '*';
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-struct Requirements {
-    /// The tests that cover each requirement.
-    by_test: BTreeMap<String, Vec<String>>,
-    /// The campaigns that cover each requirement.
-    by_campaign: BTreeMap<String, Vec<String>>,
-    /// The reason why a requirement does not apply.
-    does_not_apply: BTreeMap<String, String>,
-    /// The text of each requirement.
-    texts: BTreeMap<String, String>,
-}
-
 /// A requirement whose test is absent from the run, or failed, is itself a failure.
 pub fn check(report: &mut Report) -> Result<(), Error> {
-    let requirements: Requirements = read_toml(&in_tree(PATH))?;
+    let requirements = Requirements::load()?;
     for (requirement, outcome) in judge(&requirements, report) {
         report.add(format!("requirement:{requirement}"), outcome);
     }
-    let Requirements { by_test, by_campaign, does_not_apply, .. } = requirements;
     println!(
-        "requirements: {} shown by tests, {} by campaigns, {} do not apply",
-        by_test.len(),
-        by_campaign.len(),
-        does_not_apply.len()
+        "requirements: {}",
+        requirements.counts()?.map(|(state, count)| format!("{count} {state}")).join(", ")
     );
     Ok(())
 }
@@ -68,7 +47,6 @@ fn has_passed(report: &Report, test: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::campaigns::CAMPAIGNS;
 
     #[test]
     fn a_requirement_is_shown_when_all_its_tests_passed() {
@@ -92,22 +70,5 @@ mod tests {
         check(&["files/c/*"], false);
         check(&["unit:a", "unit:b"], false);
         check(&[], false);
-    }
-
-    #[test]
-    fn the_requirements_of_this_tree_are_well_formed() {
-        let Requirements { by_test, by_campaign, does_not_apply, texts } = read_toml(&in_tree(PATH)).unwrap();
-        for id in texts.keys() {
-            let (group, number) = id.split_once('-').unwrap();
-            assert!(group.bytes().all(|b| b.is_ascii_uppercase()) && number.parse::<u8>().is_ok(), "{id}");
-        }
-        for (id, names) in &by_campaign {
-            let exists = |name| CAMPAIGNS.iter().any(|campaign| campaign.name == name);
-            assert!(!names.is_empty() && names.iter().map(String::as_str).all(exists), "{id}");
-        }
-        assert!(does_not_apply.values().all(|reason| !reason.is_empty()));
-        let mut all: Vec<_> = by_test.keys().chain(by_campaign.keys()).chain(does_not_apply.keys()).collect();
-        all.sort();
-        assert_eq!(all, texts.keys().collect::<Vec<_>>(), "each is in one table, and has a text");
     }
 }

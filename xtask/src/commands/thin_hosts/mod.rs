@@ -123,7 +123,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let rootfs = components::ensure_debian(&lab.dirs().cache, DEBIAN, &mut &progress)?;
     let cluster = arguments.text(NAME.name).unwrap_or("thin-hosts").parse()?;
     let (_claim, machines) = plain_machines(&lab, &rootfs, &cluster, &["ground"])?;
-    let Some(machine) = machines.first() else { return Ok(ExitCode::FAILURE) };
+    let Some(machine) = machines.first() else { return Err(Error::MissingMachine) };
     machine.copy_in(&program, "/usr/local/bin/kubewright", 0o755)?;
     let stage = Stage { machine, number, progress: &progress };
     stage.make_hosts()?;

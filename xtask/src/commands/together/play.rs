@@ -1,7 +1,8 @@
 //! Runs a scenario on a fixture.
 
 use super::browser;
-use super::scenario::{Scenario, Step, Verb};
+use super::scenario::{Claim, Scenario, Step, Verb};
+use super::verdict::ClaimOutcome;
 use crate::commands::test::expect;
 use crate::error::Error;
 use crate::fixture::{Fixture, Supplies};
@@ -19,23 +20,36 @@ pub struct Options {
 }
 
 impl Scenario {
-    /// Runs the steps, up to the first failure.
-    pub fn play(&self, supplies: &Supplies, options: Options, progress: &Progress) -> Result<(), Error> {
+    /// Runs the steps, up to the first failure. `on_claim` gets each claim that ends in this run.
+    pub fn play(
+        &self,
+        supplies: &Supplies,
+        options: Options,
+        progress: &Progress,
+        mut on_claim: impl FnMut(&Claim, ClaimOutcome) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         let Self { name, needs, claims } = self;
         let open = if options.from == 0 { Fixture::new } else { Fixture::open };
         let fixture = open(supplies, &format!("together-{name}"), needs)?;
-        for step in claims.iter().flat_map(|claim| &claim.steps).filter(|step| step.line >= options.from) {
-            let place = format!("{name}:{} {}: {}", step.line, step.machine, step.script);
-            progress.tell(&place);
-            match perform(&fixture, step, progress) {
-                Ok(said) if options.verbose && !said.is_empty() => println!("{said}"),
-                Ok(_) => {}
-                Err(error) => {
-                    if options.keep {
-                        fixture.keep();
+        let is_due = |step: &Step| step.line >= options.from;
+        for claim in claims {
+            for step in claim.steps.iter().filter(|step| is_due(step)) {
+                let place = format!("{name}:{} {}: {}", step.line, step.machine, step.script);
+                progress.tell(&place);
+                match perform(&fixture, step, progress) {
+                    Ok(said) if options.verbose && !said.is_empty() => println!("{said}"),
+                    Ok(_) => {}
+                    Err(error) => {
+                        if options.keep {
+                            fixture.keep();
+                        }
+                        on_claim(claim, ClaimOutcome::Failed)?;
+                        return Err(Error::Step { place, source: error.into() });
                     }
-                    return Err(Error::Step { place, source: error.into() });
                 }
+            }
+            if claim.steps.last().is_some_and(is_due) {
+                on_claim(claim, ClaimOutcome::Passed)?;
             }
         }
         Ok(())

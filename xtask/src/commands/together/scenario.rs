@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use sha2::{Digest, Sha256};
+
 use crate::error::Error;
 use crate::fixture::Needs;
 
@@ -20,6 +22,17 @@ pub struct Claim {
     pub steps: Vec<Step>,
 }
 
+impl Claim {
+    /// A short digest of the steps. It leaves out their line numbers, and the functions that they call.
+    pub fn digest(&self) -> String {
+        let render = |Step { machine, verb, script, says, .. }: &Step| {
+            format!("{machine} {verb:?} {script}\n{}\n", says.join("\n"))
+        };
+        let digest = Sha256::digest(self.steps.iter().map(render).collect::<String>());
+        digest.iter().take(4).map(|byte| format!("{byte:02x}")).collect()
+    }
+}
+
 /// A script on a machine.
 pub struct Step {
     pub line: usize,
@@ -31,7 +44,7 @@ pub struct Step {
 }
 
 /// What is expected of a script.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
     /// It succeeds.
     Does,
@@ -70,7 +83,11 @@ impl Scenario {
 
     fn read(path: &Path) -> Result<Self, Error> {
         let text = read(path)?.lines().map(with_shared_steps).collect::<Result<Vec<_>, _>>()?.join("\n");
-        let malformed = |found| Error::Scenario { fact: format!("{} is a scenario", path.display()), found };
+        Self::parse(&path.file_stem().unwrap_or_default().to_string_lossy(), &text)
+    }
+
+    pub(super) fn parse(name: &str, text: &str) -> Result<Self, Error> {
+        let malformed = |found| Error::Scenario { fact: format!("{name}.txt is a scenario"), found };
         let head: Vec<&str> = text.lines().take_while(|line| !line.starts_with("= ")).collect();
         let needs = toml::from_str(&head.join("\n")).map_err(|error| malformed(error.to_string()))?;
         let mut claims = Vec::new();
@@ -78,7 +95,10 @@ impl Scenario {
             add(&mut claims, number, line.trim())
                 .ok_or_else(|| malformed(format!("line {number}: {line}")))?;
         }
-        Ok(Self { name: path.file_stem().unwrap_or_default().to_string_lossy().into(), needs, claims })
+        if claims.is_empty() || claims.iter().any(|claim| claim.steps.is_empty()) {
+            return Err(malformed("no claim, or a claim without steps".into()));
+        }
+        Ok(Self { name: name.into(), needs, claims })
     }
 }
 
@@ -96,6 +116,7 @@ fn with_shared_steps(line: &str) -> Result<String, Error> {
 fn add(claims: &mut Vec<Claim>, line: usize, text: &str) -> Option<()> {
     match text.split_once(' ').unwrap_or((text, "")) {
         ("" | "#", _) => {}
+        ("=", text) if claims.iter().any(|claim| claim.text == text) => return None,
         ("=", text) => claims.push(Claim { text: text.into(), steps: Vec::new() }),
         (">", text) => claims.last_mut()?.steps.last_mut()?.says.push(text.into()),
         (machines, rest) => {
@@ -125,6 +146,13 @@ fn add(claims: &mut Vec<Claim>, line: usize, text: &str) -> Option<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_claim_has_steps_and_a_text_of_its_own() {
+        for text in ["", "= A", "= A\ncp1 does a\n= A\ncp1 does b"] {
+            assert!(Scenario::parse("name", text).is_err(), "{text}");
+        }
+    }
 
     #[test]
     fn every_planned_operation_is_tried_while_a_member_is_down() {

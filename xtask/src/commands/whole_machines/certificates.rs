@@ -19,7 +19,7 @@ const FINISH: &str = "kubewright certs rotate-ca finish --yes --trial 30s --rest
 /// The scenario: one machine becomes a node, renews its certificates, and replaces its CAs.
 pub fn over_time(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot_prepared(&["cp1"])?;
-    let [machine] = &machines[..] else { return Ok(()) };
+    let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
     stage.step(machine, "init", INIT)?;
     works(stage, &machines)?;
     renew(stage, machine)?;

@@ -38,7 +38,7 @@ const REJOIN: &str = "kubewright reset --force && /luggage/";
 pub fn same_as_with_kubeadm(stage: &Stage<'_>) -> Result<(), Error> {
     let hardware = stage.hardware(&[Item::Tests, Item::Reference], Pace::Host)?;
     let trial = worker::join(stage, stage.luggage.program.to_owned(), &hardware, Vec::new())?;
-    let Some(node) = trial.machines.last() else { return Ok(()) };
+    let Some(node) = trial.machines.last() else { return Err(Error::MissingMachine) };
     stage.unpack(node)?;
     let ours = test(stage, node)?;
     trial.ask_first(&format!("kubectl delete node {}", node.name()))?;

@@ -26,7 +26,7 @@ const TRACES: &str = "ip netns; ip --brief link | cut --delimiter ' ' --fields 1
 
 pub fn on_another_distribution(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["laptop"], &[Item::Sites])?;
-    let [host] = &machines[..] else { return Ok(()) };
+    let [host] = &machines[..] else { return Err(Error::MissingMachine) };
     stage.step(host, "the host has no apt", OTHER_DISTRIBUTION)?;
     let said = stage.step(host, "dev up says what is missing", "! kubewright dev up 2>&1")?;
     let archive = tree_archive_name("amd64");

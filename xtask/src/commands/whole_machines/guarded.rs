@@ -26,7 +26,7 @@ pub fn joins(stage: &Stage<'_>) -> Result<(), Error> {
         worker::control_plane(stage, stage.luggage.program.to_owned(), Some("flannel"), Vec::new())?;
     worker::apply(&trial)?;
     trial.add_virtual(worker::WORKER, &hardware)?;
-    let [first, node] = &trial.machines[..] else { return Ok(()) };
+    let [first, node] = &trial.machines[..] else { return Err(Error::MissingMachine) };
     stage.unpack(node)?;
     swap::add(stage, node, swap::By::PartitionType)?;
     let check = format!("{CHECK} --worker");

@@ -51,7 +51,7 @@ const VERSIONS: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf get node
 /// The shortest way to a working node.
 pub fn short(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot_prepared(&["cp1"])?;
-    let [machine] = &machines[..] else { return Ok(()) };
+    let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
     stage.step(machine, "init", INIT)?;
     stage.step(machine, "cgroup v2, with the kubelet's defaults", USUAL)?;
     works(stage, &machines)?;
@@ -61,7 +61,7 @@ pub fn short(stage: &Stage<'_>) -> Result<(), Error> {
 /// One machine becomes a node and is then restored to its original state.
 pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle])?;
-    let [machine] = &machines[..] else { return Ok(()) };
+    let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
     swap::add(stage, machine, swap::By::Fstab)?;
     let before = describe(machine)?;
     prepare(stage, machine, &with_pods(machine, CURRENT))?;
@@ -77,7 +77,7 @@ pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
 /// Two machines become a cluster from bundles.
 pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
     let (claim, machines) = stage.boot(&["cp1", "w1"], &[Item::EarlierBundle, Item::Bundle])?;
-    let [first, worker] = &machines[..] else { return Ok(()) };
+    let [first, worker] = &machines[..] else { return Err(Error::MissingMachine) };
     swap::add(stage, first, swap::By::Fstab)?;
     swap::add(stage, worker, swap::By::PartitionType)?;
     firewall::raise(stage, first, firewall::FIREWALLD, CHECK)?;
@@ -151,7 +151,7 @@ pub fn works(stage: &Stage<'_>, machines: &[Machine]) -> Result<(), Error> {
 }
 
 fn upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machines: &[Machine]) -> Result<(), Error> {
-    let [first, worker] = machines else { return Ok(()) };
+    let [first, worker] = machines else { return Err(Error::MissingMachine) };
     stage.step(first, "upgrade plan", &format!("kubewright upgrade plan {DEFAULT_VERSION}"))?;
     stage.act("a kernel panics in the middle of an upgrade", || {
         misfortunes::panic_in_upgrade(stage, claim, first)

@@ -24,7 +24,7 @@ const INSTALL: &str = r"set -e
 pub fn life(stage: &Stage<'_>) -> Result<(), Error> {
     let luggage = [Item::EarlierBundle, Item::Bundle, Item::Packages(stage.debian)];
     let (claim, machines) = stage.boot(&["cp1", "w1"], &luggage)?;
-    let [first, worker] = &machines[..] else { return Ok(()) };
+    let [first, worker] = &machines[..] else { return Err(Error::MissingMachine) };
     Stage::on_each(&machines, |machine| stage.step(machine, "apt reaches packages", REPOSITORY).map(drop))?;
     let before = machines.iter().map(describe).collect::<Result<Vec<_>, _>>()?;
     Stage::on_each(&machines, |machine| install(stage, machine))?;

@@ -23,7 +23,7 @@ const ANSWERS: &str = "end=$(($(date +%s) + 900))
 
 pub fn enforced(stage: &Stage<'_>) -> Result<(), Error> {
     let (claim, machines) = stage.boot(&["cp1"], &[Item::Bundle])?;
-    let [machine] = &machines[..] else { return Ok(()) };
+    let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
     stage.step(machine, "SELinux is switched on", ENFORCE)?;
     stage.reboot(&claim, machine)?;
     stage.step(machine, "SELinux enforces its policy", IS_ENFORCING)?;

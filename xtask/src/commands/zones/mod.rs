@@ -83,7 +83,9 @@ fn in_zone<'a>(cluster: &'a Cluster<'_>, zone: &str) -> Vec<&'a Machine> {
 /// Cuts a zone off while a client in another zone writes. Returns the longest time without an acknowledged write.
 fn lose(cluster: &Cluster<'_>, endpoint: &str, zone: &str, other: &str) -> Result<Duration, Error> {
     let (lost, left) = (in_zone(cluster, zone), in_zone(cluster, other));
-    let (Some(witness), Some(client)) = (left.first(), left.last()) else { return Ok(Duration::ZERO) };
+    let (Some(witness), Some(client)) = (left.first(), left.last()) else {
+        return Err(Error::MissingMachine);
+    };
     let path = format!("jsonpath={{.ifLost[?(@.zone==\"{zone}\")].controlPlane}}");
     observe_until(STEP_TIMEOUT, "the control plane will work without it", || {
         let foretold = witness.command(&[KUBEWRIGHT, "zone", "status", "-o", &path]).succeed()?.text();

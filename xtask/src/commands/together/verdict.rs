@@ -1,0 +1,148 @@
+//! How each claim of a scenario has ended, and with which build. The files are in `tests/results/scenarios`.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::scenario::{Claim, Scenario};
+use crate::commands::build::BuildIdentity;
+use crate::documents::{in_tree, read_toml, write_toml};
+use crate::error::Error;
+
+/// How a claim has ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ClaimOutcome {
+    Passed,
+    Failed,
+    /// The latest run has ended before the claim, or the claim's steps have changed since.
+    #[default]
+    NotRun,
+}
+
+impl ClaimOutcome {
+    /// In the order of tables and summaries.
+    pub const ALL: [Self; 3] = [Self::Passed, Self::Failed, Self::NotRun];
+}
+
+/// The latest run of one claim.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub struct ClaimVerdict {
+    pub text: String,
+    pub outcome: ClaimOutcome,
+    /// See [`Claim::digest`].
+    steps: String,
+    /// Whether it ran on a kept cluster, which a person may have changed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub resumed: bool,
+    #[serde(flatten)]
+    pub build: Option<BuildIdentity>,
+}
+
+/// The verdicts of all claims that a scenario has now, in their order.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct ScenarioVerdict {
+    #[serde(rename = "claim")]
+    pub claims: Vec<ClaimVerdict>,
+}
+
+impl ScenarioVerdict {
+    /// The verdict of a run that has just begun.
+    pub fn not_run(scenario: &Scenario) -> Self {
+        Self::default().fitted_to(scenario)
+    }
+
+    /// Reads what is recorded of a scenario.
+    pub fn load(scenario: &Scenario) -> Result<Self, Error> {
+        Ok(read_toml::<Self>(&path(scenario))?.fitted_to(scenario))
+    }
+
+    /// Replaces what is recorded of a scenario.
+    pub fn save(&self, scenario: &Scenario) -> Result<(), Error> {
+        write_toml(&path(scenario), self)
+    }
+
+    fn fitted_to(&self, scenario: &Scenario) -> Self {
+        let verdict_of = |claim: &Claim| {
+            let not_run =
+                ClaimVerdict { text: claim.text.clone(), steps: claim.digest(), ..ClaimVerdict::default() };
+            self.claims
+                .iter()
+                .find(|it| it.text == not_run.text && it.steps == not_run.steps)
+                .cloned()
+                .unwrap_or(not_run)
+        };
+        Self { claims: scenario.claims.iter().map(verdict_of).collect() }
+    }
+
+    /// Notes the end of a claim.
+    pub fn note(&mut self, claim: &Claim, outcome: ClaimOutcome, build: &BuildIdentity, resumed: bool) {
+        for verdict in self.claims.iter_mut().filter(|it| it.text == claim.text) {
+            *verdict = ClaimVerdict { outcome, resumed, build: Some(build.clone()), ..verdict.clone() };
+        }
+    }
+
+    /// The number of claims with this outcome.
+    pub fn count(&self, outcome: ClaimOutcome) -> usize {
+        self.claims.iter().filter(|it| it.outcome == outcome).count()
+    }
+
+    /// Whether all claims have passed in one run, with the sources of this build.
+    pub fn has_passed_with(&self, build: &BuildIdentity) -> bool {
+        self.claims.iter().all(|it| {
+            it.outcome == ClaimOutcome::Passed
+                && !it.resumed
+                && it.build.as_ref().is_some_and(|tested| tested.has_sources_of(build))
+        })
+    }
+}
+
+fn path(scenario: &Scenario) -> PathBuf {
+    in_tree(&format!("tests/results/scenarios/{}.toml", scenario.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ClaimOutcome::{NotRun, Passed};
+    use super::*;
+
+    const TEXT: &str = "= A\ncp1 does a\n= B\ncp1 does b\n> c";
+
+    fn after_run(resumed: bool) -> ScenarioVerdict {
+        let scenario = Scenario::parse("name", TEXT).unwrap();
+        let mut verdict = ScenarioVerdict::not_run(&scenario);
+        scenario
+            .claims
+            .iter()
+            .for_each(|claim| verdict.note(claim, Passed, &BuildIdentity::default(), resumed));
+        toml::from_str(&toml::to_string(&verdict).unwrap()).unwrap()
+    }
+
+    #[test]
+    fn a_claim_that_was_changed_has_not_run() {
+        for (from, to) in [
+            ("= B", "= C"),
+            ("does b", "does d"),
+            ("does b", "refuses b"),
+            ("> c", ""),
+            ("cp1 does b", "w1 does b"),
+        ] {
+            let changed =
+                Scenario::parse("name", &format!("# A comment.\n{}", TEXT.replace(from, to))).unwrap();
+            let outcomes: Vec<_> =
+                after_run(false).fitted_to(&changed).claims.iter().map(|it| it.outcome).collect();
+            assert_eq!(outcomes, [Passed, NotRun], "{to}");
+        }
+    }
+
+    #[test]
+    fn a_scenario_is_due_after_a_resumed_run_and_for_another_commit() {
+        assert!(after_run(false).has_passed_with(&BuildIdentity::default()));
+        assert!(!after_run(true).has_passed_with(&BuildIdentity::default()));
+        assert!(
+            !after_run(false)
+                .has_passed_with(&BuildIdentity { commit: "other".into(), ..BuildIdentity::default() })
+        );
+    }
+}
