@@ -177,6 +177,12 @@ fn objection(
             "it has lost the address {lost}; give it back to the host, or name the new one as internalAddress"
         ));
     };
+    if facts.moving.is_none()
+        && facts.addresses.lost().next().is_some()
+        && facts.addresses.replaceable_by(*new).len() > 1
+    {
+        return Some("it has lost several addresses; move each of them there: kubewright node readdress NEW --from OLD".into());
+    }
     let has_it = |(other, facts): &&Node<'_>| match wanted.get(other.name.as_str()) {
         Some((_, of_other)) => of_other == new,
         None => facts

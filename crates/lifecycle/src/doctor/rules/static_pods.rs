@@ -14,7 +14,7 @@ use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::{evidence, manifest};
 use kubeadm::preflight;
 
-use super::{Rule, kubelet};
+use super::Rule;
 use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
@@ -209,7 +209,7 @@ fn lost_address(look: &Look<'_>) -> Vec<Fault> {
         .map(|lost| {
             let message =
                 format!("this machine has lost the address {lost}, which its kubelet has as --node-ip");
-            advise(kubelet::on(look, Fault::cause(Part::Kubelet, ADDRESS_LOST, message)), lost)
+            advise(on(look, Fault::cause(Part::Kubelet, ADDRESS_LOST, message)), lost)
         });
     users.into_iter().filter_map(fault).chain(of_kubelet).collect()
 }

@@ -1,5 +1,6 @@
 //! The addresses that a node is set up with, and those that its host has.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
@@ -92,6 +93,13 @@ impl NodeAddresses {
         bound
             .filter(|address| !self.of_host.contains(address))
             .chain(self.advertised.filter(|_| self.is_unreachable))
+    }
+
+    /// The addresses that `new` could replace: the lost ones of its family, or else all configured ones.
+    pub fn replaceable_by(&self, new: IpAddr) -> BTreeSet<IpAddr> {
+        let is_of_family = |address: &IpAddr| address.is_ipv6() == new.is_ipv6();
+        let lost: BTreeSet<IpAddr> = self.lost().filter(is_of_family).collect();
+        if lost.is_empty() { self.configured().filter(is_of_family).collect() } else { lost }
     }
 
     /// The configured address that `new` replaces: one of its family, a lost one first, and then the kubelet's.

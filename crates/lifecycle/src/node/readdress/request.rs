@@ -1,6 +1,5 @@
 //! Turns the arguments of `node readdress` into moves.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -95,9 +94,8 @@ async fn former_address(
     {
         return Ok(noted);
     }
-    let candidates: BTreeSet<IpAddr> =
-        found.configured().filter(|address| address.is_ipv6() == new.is_ipv6()).collect();
-    if candidates.len() > 1 && found.lost().next().is_none() {
+    let candidates = found.replaceable_by(new);
+    if candidates.len() > 1 {
         let reason = format!(
             "this node uses several addresses: {}",
             Vec::from_iter(candidates.iter().map(ToString::to_string)).join(", ")
