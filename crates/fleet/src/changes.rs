@@ -131,7 +131,7 @@ impl Fleet<'_> {
         // The way back drops the settings of the manifest that has failed.
         let goes_back = before_failure.is_some()
             && present.remembered.get(NETWORK).is_some_and(|it| it == self.file.network_identity());
-        self.with_network(site.connection, |network| {
+        let applied = self.with_network(site.connection, |network| {
             let Some(network) = network else { return Ok(()) };
             // Unless the file names a version, a running network keeps its own.
             let kept = running
@@ -139,7 +139,16 @@ impl Fleet<'_> {
                 .filter(|it| matches!(Source::parse(it), Source::Known(..)));
             let words = ["network", "apply", kept.as_deref().unwrap_or(network)];
             site.operate(&Vec::from_iter(words.into_iter().chain(goes_back.then_some("--force"))), &[])
-        })
+        });
+        // After a refusal there is no way back to go, and later changes are somebody else's.
+        if applied.is_err()
+            && self
+                .ask_fields(site.connection)
+                .is_ok_and(|now| now.plugin_generation == present.plugin_generation)
+        {
+            site.connection.query::<()>(&Question::RememberFields { fields: present.remembered })?;
+        }
+        applied
     }
 
     /// Calls `work` with a name of the Pod network that is valid on the host. A manifest on this machine is uploaded
