@@ -114,27 +114,23 @@ impl<'a> EntryRun<'a> {
         let record = |objects| {
             self.record_release(Some(ReleaseRecord { namespace: release.namespace.into(), objects }))
         };
-        let ids_of = |revision| -> Result<BTreeSet<ObjectId>, FleetError> {
-            Ok(member
-                .identify(&release.objects(member, revision).map_err(failed)?, release.namespace)?
-                .into_iter()
-                .collect())
+        let ids_of = |objects: Result<Vec<Value>, HelmError>| -> Result<BTreeSet<ObjectId>, FleetError> {
+            Ok(member.identify(&objects.map_err(failed)?, release.namespace)?.into_iter().collect())
         };
         record(None)?;
         // Helm upgrades from the last deployed revision, and would leave what a failed one has created.
         let unfinished = member.observe_release(release)?.and_then(|state| state.unfinished_revision());
-        let of_unfinished = unfinished.map(ids_of).transpose()?.unwrap_or_default();
+        let of_unfinished = ids_of(
+            unfinished.map_or(Ok(Vec::new()), |revision| release.deletable_objects(member, revision)),
+        )?;
         member.manifests::<()>(ManifestRequest::ForgetInterrupted {
             entry: self.name.into(),
             namespace: release.namespace.into(),
         })?;
         let state = member.observe_release(release)?;
         if let Some(state) = &state {
-            let next = member
-                .identify(&release.dry_run(member, chart).map_err(failed)?, release.namespace)?
-                .into_iter()
-                .collect();
-            let of_base = ids_of(state.base)?;
+            let next = ids_of(release.dry_run(member, chart))?;
+            let of_base = ids_of(release.objects(member, state.base))?;
             let order = |former: BTreeSet<ObjectId>| RemovalOrder {
                 objects: former.difference(&next).cloned().collect(),
                 release: Some(self.name.into()),
@@ -157,7 +153,7 @@ impl<'a> EntryRun<'a> {
         if state.is_some() {
             self.wait(|| member.manifests(ManifestRequest::RevertEdits(release.lasting(deployed.clone()))))?;
         }
-        record(Some(member.identify(&deployed, release.namespace)?.into_iter().collect()))
+        record(Some(ids_of(Ok(deployed))?))
     }
 
     fn record_release(&self, release: Option<ReleaseRecord>) -> Result<(), FleetError> {

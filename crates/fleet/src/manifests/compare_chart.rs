@@ -37,13 +37,18 @@ impl<'a> Comparison<'a> {
                 self.changes.faults.push(fault(name, message));
                 return Ok(None);
             }
-            for revision in [state.base].into_iter().chain(state.unfinished_revision()) {
-                present.extend(
-                    release
-                        .objects(member, revision)
-                        .map_err(|error| FleetError::helm(name, error.reason()))?,
-                );
+            let failed = |error: HelmError| FleetError::helm(name, error.reason());
+            if let Some(revision) = state.unfinished_revision() {
+                present = release.deletable_objects(member, revision).map_err(failed)?;
+                self.changes.notes.push(Note {
+                    host: None,
+                    field: format!("manifests.{name}"),
+                    message: "keeps the fields that its failed upgrade has added to objects, also if the chart drops them".into(),
+                    help: format!("to remove them, first run: helm rollback --namespace {namespace} {name} {}", state.base),
+                });
             }
+            // Helm upgrades from this revision, so its objects replace those of the same name above.
+            present.extend(release.objects(member, state.base).map_err(failed)?);
             // Charts may render random values, so unchanged inputs are not rendered again.
             if let Some(ids) = recorded.as_ref().filter(|_| state.is_deployed_from(chart.inputs.expose())) {
                 self.claim(entry, ids.iter().cloned(), &present);

@@ -169,10 +169,9 @@ impl ReleaseFate {
         let Some(state) = member.observe_release(release)?.filter(|state| state.is_own) else {
             return Ok(Self::Forgotten);
         };
-        let mut objects = release
-            .objects(member, state.revision)
+        let objects = release
+            .deletable_objects(member, state.revision)
             .map_err(|error| FleetError::helm(release.name, error.reason()))?;
-        objects.retain(|object| object["metadata"]["annotations"]["helm.sh/resource-policy"] != "keep");
         let mut order = RemovalOrder {
             objects: member.identify(&objects, release.namespace)?,
             release: Some(release.name.into()),

@@ -95,6 +95,13 @@ impl<'a> Release<'a> {
         objects(&self.run_in(member, &["get", "manifest", &format!("--revision={revision}")], None)?)
     }
 
+    /// The objects of a revision, without those that the chart marks to be kept.
+    pub fn deletable_objects(self, member: &Connection, revision: u64) -> Result<Vec<Value>, HelmError> {
+        let mut objects = self.objects(member, revision)?;
+        objects.retain(|object| object["metadata"]["annotations"]["helm.sh/resource-policy"] != "keep");
+        Ok(objects)
+    }
+
     /// Those objects of the release that must stay as they are. A finished Job may delete itself.
     pub fn lasting(self, mut all: Vec<Value>) -> Objects {
         all.retain(|object| object["kind"] != "Job");
