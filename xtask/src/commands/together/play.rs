@@ -20,7 +20,7 @@ pub struct Options {
 }
 
 impl Scenario {
-    /// Runs the steps, up to the first failure. `on_claim` gets each claim that ends in this run.
+    /// Runs the steps, up to the first failure. `on_claim` gets each claim that fails, or all of whose steps pass in this run.
     pub fn play(
         &self,
         supplies: &Supplies,
@@ -48,7 +48,7 @@ impl Scenario {
                     }
                 }
             }
-            if claim.steps.last().is_some_and(is_due) {
+            if claim.steps.iter().all(is_due) {
                 on_claim(claim, ClaimOutcome::Passed)?;
             }
         }
