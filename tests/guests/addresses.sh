@@ -37,15 +37,17 @@ killed_at_each_change() {
     while [ $status = 137 ]; do env $ARMED "$@" &>printed && status=0 || status=$?; done 2>/dev/null
     cat printed; wc -l killed-at; [ $status = 0 ] && [ -s killed-at ]
 }
+# Closes the connections that `cluster` commands share. They keep the environment with which they began.
+close_ssh() { local socket; for socket in $(find .ssh -type s); do ssh -S "$socket" -O exit any; done; }
 # apply_killed_at_each_change NODE...: the agents on these nodes die, until `cluster apply` succeeds, or fails for another reason.
 apply_killed_at_each_change() {
     local status=1 kills=0 earlier=-1 node
-    for node; do ssh "$node" ": >killed-at; printf '%s\n' $ARMED >/etc/environment"; done
+    for node; do ssh "$node" ": >killed-at; printf '%s\n' $ARMED >/etc/environment"; done; close_ssh
     while [ $status != 0 ] && [ $kills != $earlier ]; do
         kubewright cluster apply cluster.yaml --yes &>printed && status=0 || status=$?
         earlier=$kills kills=$(for node; do ssh "$node" cat killed-at; done | wc -l)
     done
-    for node; do ssh "$node" ': >/etc/environment'; done
+    for node; do ssh "$node" ': >/etc/environment; test -s killed-at'; done; close_ssh
     cat printed; echo "$kills kills"; [ $status = 0 ] && [ $kills != 0 ]
 }
 # Signs the CSRs in /root/k8s with the keys that were moved to /root/signer.
