@@ -76,6 +76,12 @@ change_containerd() {
     kubewright bundle create --source dir:later --output later.bundle; rm -r later
     kubewright node runtime upgrade --bundle later.bundle --delete-unmanaged; containerd --version | grep "${present%.*}.9"
 }
+there_and_back() {
+    local first other; first=$(address "$HOSTNAME") other=${first%.*}.$((${first##*.} + 100))
+    ip address replace "$other/24" dev eth0; kubewright node readdress "$other" --yes
+    KUBECONFIG=/etc/kubernetes/kubelet.conf k get node "$HOSTNAME" -o wide | grep -wF "$other"
+    kubewright node readdress "$first" --yes; ip address del "$other/24" dev eth0; kubewright node readdress "$first" --yes
+}
 # join MACHINE [PROGRAM]
 join() {
     invite "$1"; on "$1" "packages; ${2:-kubewright} join \$(cat invitation)" &>printed || { cat printed; false; }
