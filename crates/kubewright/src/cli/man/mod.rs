@@ -63,10 +63,15 @@ fn render(place: &Place) -> String {
     spoken(place, sections.concat())
 }
 
-/// The title line. The date is empty unless the build sets it, so that the page is reproducible.
+/// The date of the build's commit, so that pages are reproducible. Empty if the build has none.
+fn commit_date() -> &'static str {
+    option_env!("KUBEWRIGHT_BUILD_DATE").and_then(|date| date.get(..10)).unwrap_or_default()
+}
+
+/// The title line.
 fn header(place: &Place) -> String {
     let title = escape(&name(place).to_uppercase());
-    let date = option_env!("KUBEWRIGHT_BUILD_DATE").and_then(|date| date.get(..10)).unwrap_or_default();
+    let date = commit_date();
     let release = place.edition().release.tag();
     let source = if place.called_as().does(Difference::ShowsOwnVersion) {
         format!("kubewright v{} (kubeadm {release})", env!("CARGO_PKG_VERSION"))
@@ -153,7 +158,7 @@ mod tests {
 
     #[test]
     fn a_page_tells_what_help_tells() {
-        let text = page(CalledAs::Kubeadm, "kubeadm-reset-phase-preflight.1");
+        let text = page(CalledAs::Kubeadm, "kubeadm-reset-phase-preflight.1").replace(commit_date(), "");
         let expected = r#".TH "KUBEADM\-RESET\-PHASE\-PREFLIGHT" "1" "" "kubeadm v1.37.0" "Kubernetes"
 .ad l
 .nh
