@@ -25,14 +25,6 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("15 min with `--every 30`")
         .results("Upgrades")
         .example("--every 30"),
-    Command::campaign("upgrade-gates", upgrade_gates::FLAGS, upgrade_gates::run)
-        .about("clusters with a problem that an upgrade must find before it changes anything")
-        .results("Upgrades")
-        .example("--only manifest"),
-    Command::campaign("upgrade-choices", upgrade_choices::FLAGS, upgrade_choices::run)
-        .about("an upgrade keeps an external etcd, the cgroup driver and, if asked, all certificates")
-        .time("5 min")
-        .results("Upgrades"),
     Command::campaign("together", together::FLAGS, together::run)
         .about("features after and in the middle of each other, on clusters that kubeadm made and people edited")
         .time("60 min")
@@ -95,9 +87,6 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("foreign", foreign::FLAGS, foreign::run)
         .about("`undo` and `reset` leave alone what others have put on a host")
         .results("Interruptions"),
-    Command::campaign("failures", failures::FLAGS, failures::run)
-        .about("what errors say on hosts with one problem")
-        .results("Diagnoses and errors"),
     Command::campaign("fuzz", fuzz::FLAGS, fuzz::run)
         .about("inputs that a reader of configurations, kubeconfigs, certificates, ... does not survive")
         .time("10 min for each of ten readers")

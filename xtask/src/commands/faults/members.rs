@@ -7,10 +7,17 @@ use dev::machine::{ExecError, Machine};
 
 use super::{STEP_TIMEOUT, Stage};
 use crate::commands::test::expect;
-use crate::commands::upgrade_gates::{LOWER_ALARM, RAISE_ALARM};
 use crate::error::Error;
 use crate::fixture::eventually;
 use crate::story::Story;
+
+/// Fills etcd's database up to its limit, and waits until the API server reads from the restarted etcd.
+const RAISE_ALARM: &str = "sed -i 's/^    - etcd$/&\\n    - --quota-backend-bytes=1000000/' /etc/kubernetes/manifests/etcd.yaml && \
+    until etcdctl alarm list | grep NOSPACE; do head -c 700000 /dev/zero | tr '\\0' x | etcdctl put x; sleep 1; done >&2 && \
+    until kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 5s get deployments -A; do sleep 1; done >&2";
+/// Frees the space and disarms the alarm.
+const LOWER_ALARM: &str = "sed -i '/quota-backend-bytes/d' /etc/kubernetes/manifests/etcd.yaml && sleep 3; until etcdctl del x && etcdctl alarm disarm; do sleep 1; done; \
+         until kubectl get --raw /readyz && [ -z \"$(etcdctl alarm list)\" ]; do sleep 1; done";
 
 pub const NAME: &str = "members are down";
 

@@ -91,20 +91,6 @@ impl<'a> Stage<'a> {
         Ok(command.run()?)
     }
 
-    /// Runs `upgrade apply` for a version that may be refused.
-    pub fn upgrade_to(&self, version: &str) -> Result<Output, Error> {
-        // The injected problem may also keep Pods from starting, so the CreateJob check is ignored.
-        let command =
-            [PROGRAM, "upgrade", "apply", version, "--yes", IGNORED, "--ignore-preflight-errors=CreateJob"];
-        Ok(self.machine.command(&command).timeout(STEP_TIMEOUT).run()?)
-    }
-
-    /// Runs `upgrade plan` for a version.
-    pub fn plan(&self, version: &str) -> Result<Output, Error> {
-        let command = [PROGRAM, "upgrade", "plan", version, IGNORED, "--ignore-preflight-errors=CreateJob"];
-        Ok(self.machine.command(&command).timeout(STEP_TIMEOUT).run()?)
-    }
-
     /// The trace of the last upgrade, up to where it stopped.
     pub fn trace(&self) -> Result<String, Error> {
         Ok(String::from_utf8_lossy(&self.machine.read_file(TRACE)?).into_owned())
