@@ -54,7 +54,10 @@ pub use node_layer::{
     CgroupDriver, ContainerdConfigError, ContainerdSettings, OomScores, render_containerd_config,
 };
 pub use processor::Processor;
-use program::{AGNHOST, Build, CONFORMANCE, FLANNEL, KUBEADM, KUBERNETES, TEST_PROGRAMS};
+use program::{
+    AGNHOST, Build, CONFORMANCE, FLANNEL, KUBEADM, KUBEADM_CLUSTER_TESTS, KUBEADM_COMMAND_TESTS, KUBERNETES,
+    TEST_PROGRAMS,
+};
 use programs::{FlannelPrograms, Programs};
 use release::Release;
 pub use release::UnknownRelease;
@@ -259,13 +262,40 @@ pub fn ensure_reference(
     version: &str,
     progress: &mut dyn Progress,
 ) -> Result<PathBuf, ComponentsError> {
-    let (release, go, root) = begin(cache, version, &KUBEADM, progress)?;
-    let programs = news::follow(progress, |reporter| {
+    Ok(ensure_build(cache, version, &KUBEADM, progress)?.join("kubeadm"))
+}
+
+/// Returns the program with kubeadm's own tests of a running cluster.
+pub fn ensure_kubeadm_cluster_tests(
+    cache: &Path,
+    version: &str,
+    progress: &mut dyn Progress,
+) -> Result<PathBuf, ComponentsError> {
+    Ok(ensure_build(cache, version, &KUBEADM_CLUSTER_TESTS, progress)?.join("e2e_kubeadm.test"))
+}
+
+/// Returns the program with kubeadm's own tests of its command line.
+pub fn ensure_kubeadm_command_tests(
+    cache: &Path,
+    version: &str,
+    progress: &mut dyn Progress,
+) -> Result<PathBuf, ComponentsError> {
+    Ok(ensure_build(cache, version, &KUBEADM_COMMAND_TESTS, progress)?.join("cmd.test"))
+}
+
+/// Returns the directory with the programs of one build.
+fn ensure_build(
+    cache: &Path,
+    version: &str,
+    build: &Build,
+    progress: &mut dyn Progress,
+) -> Result<PathBuf, ComponentsError> {
+    let (release, go, root) = begin(cache, version, build, progress)?;
+    news::follow(progress, |reporter| {
         let cache = Cache::new(&root, reporter);
-        cache.reporter.ahead(go.estimate(&cache, &release, &[&KUBEADM]));
-        go.ensure(&cache, &release, &KUBEADM)
-    })?;
-    Ok(programs.join("kubeadm"))
+        cache.reporter.ahead(go.estimate(&cache, &release, &[build]));
+        go.ensure(&cache, &release, build)
+    })
 }
 
 /// Returns the images of the Pod network Flannel, which clusters get only on request.

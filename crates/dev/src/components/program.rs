@@ -362,6 +362,22 @@ pub(super) const CONFORMANCE: Build = Build {
     seconds: 900,
 };
 
+/// kubeadm's own tests of a running cluster.
+pub(super) const KUBEADM_CLUSTER_TESTS: Build = Build {
+    name: "kubeadm-cluster-tests",
+    programs: &[program("e2e_kubeadm.test", "k8s.io/kubernetes/test/e2e_kubeadm", LIST_TESTS, "TestE2E")],
+    seconds: 200,
+    ..CONFORMANCE
+};
+
+/// kubeadm's own tests of its command line.
+pub(super) const KUBEADM_COMMAND_TESTS: Build = Build {
+    name: "kubeadm-command-tests",
+    programs: &[program("cmd.test", "k8s.io/kubernetes/cmd/kubeadm/test/cmd", LIST_TESTS, "TestCmdVersion")],
+    seconds: 30,
+    ..CONFORMANCE
+};
+
 /// Small programs that only the Pods of those tests run. The official image has sample-apiserver v0.29.2;
 /// this uses the release's own version, whose packages are compiled anyway.
 pub(super) const TEST_PROGRAMS: Build = Build {
@@ -404,6 +420,7 @@ pub(super) const WINDOWS_FLANNEL: Build = Build { linking: Linking::Go, tags: &[
 /// The program of a build with [`Purpose::Own`]. It has no version to probe.
 pub(super) const OWN: Program = program("own", "./own", &[], "");
 
+const LIST_TESTS: &[&str] = &["--test.list=."];
 const LIST_IMAGES: &[&str] = &["--list-images"];
 const AGNHOST_IMAGE: &str = "registry.k8s.io/e2e-test-images/agnhost:{agnhost}";
 const VERSION: &[&str] = &["--version"];
