@@ -1,8 +1,5 @@
 //! Parses the command line. Has no side effects.
 
-use std::iter::Take;
-use std::num::NonZeroUsize;
-
 use crate::error::Error;
 
 /// A flag of a command.
@@ -14,10 +11,6 @@ pub struct Flag {
     pub value: Option<&'static str>,
     pub help: &'static str,
 }
-
-/// See [`Arguments::cases`].
-pub const SAMPLE: Flag =
-    Flag { name: "--cases", value: Some("N"), help: "only the first N cases (default: all)" };
 
 /// The arguments that follow the command's name.
 #[derive(Debug)]
@@ -66,17 +59,40 @@ impl Arguments {
         self.flags.iter().rev().find(|(flag, _)| flag.name == name).map(|(_, value)| value.as_str())
     }
 
-    /// Fails if `--only` is given and selects no case, so that a mistyped name does not look like a run that has passed.
-    pub fn check_only(&self, selects_a_case: impl FnOnce(&str) -> bool) -> Result<(), Error> {
-        match self.text("--only") {
-            Some(value) if !selects_a_case(value) => Err(Error::NoCase { value: value.to_owned() }),
-            _ => Ok(()),
+    /// The parts of a campaign that the words name, in the order of `all`. Without words, these are all parts.
+    pub fn parts<T>(
+        &self,
+        all: impl IntoIterator<Item = T>,
+        name: impl Fn(&T) -> &str,
+    ) -> Result<Vec<T>, Error> {
+        self.parts_where(all, |part, word| name(part) == word)
+    }
+
+    /// Like [`Self::parts`], for words that may name several. One that names none is an error, so that a typo does not pass.
+    pub fn parts_where<T>(
+        &self,
+        all: impl IntoIterator<Item = T>,
+        is_named: impl Fn(&T, &str) -> bool,
+    ) -> Result<Vec<T>, Error> {
+        let mut parts = Vec::from_iter(all);
+        parts.retain(|part| self.words.is_empty() || self.words.iter().any(|word| is_named(part, word)));
+        match self.words.iter().find(|word| !parts.iter().any(|part| is_named(part, word))) {
+            Some(word) => Err(Error::UnexpectedWord { word: word.clone() }),
+            None => Ok(parts),
         }
     }
 
-    /// The cases of a campaign, as far as [`SAMPLE`] selects them.
-    pub fn cases<I: IntoIterator>(&self, all: I) -> Result<Take<I::IntoIter>, Error> {
-        Ok(all.into_iter().take(self.number(SAMPLE.name, NonZeroUsize::MAX)?.get()))
+    /// Like [`Self::parts`], for a campaign that runs only one. `None` without words.
+    pub fn part<T>(
+        &self,
+        all: impl IntoIterator<Item = T>,
+        name: impl Fn(&T) -> &str,
+    ) -> Result<Option<T>, Error> {
+        match self.words.as_slice() {
+            [] => Ok(None),
+            [_] => Ok(self.parts(all, name)?.pop()),
+            [_, word, ..] => Err(Error::UnexpectedWord { word: word.clone() }),
+        }
     }
 
     /// The value of a flag as a number.
@@ -147,6 +163,12 @@ mod tests {
             |line: &str| ask_for_help(&line.split_ascii_whitespace().map(str::to_owned).collect::<Vec<_>>());
         assert!(asks("--help") && asks("pem -h") && asks("--all --help"));
         assert!(!asks("") && !asks("help") && !asks("cp1 -- ls --help"));
+    }
+
+    #[test]
+    fn every_word_must_name_a_part() {
+        let parts = |line| parse(line).unwrap().parts(["a", "b", "c"], |it| it).ok().map(|it| it.concat());
+        assert_eq!(["", "c a", "a d"].map(parts), [Some("abc".into()), Some("ac".into()), None]);
     }
 
     #[test]

@@ -25,8 +25,6 @@ pub enum Error {
     NoNumber { flag: &'static str, value: String },
     #[error("the flag {flag} needs one of {allowed}, and {value} is none of them")]
     NoChoice { flag: &'static str, allowed: &'static str, value: String },
-    #[error("--only {value} selects no case; --help shows the usage")]
-    NoCase { value: String },
     #[error("unexpected word {word}; --help shows the usage")]
     UnexpectedWord { word: String },
     #[error("the program can't be built by \"{command}\"")]

@@ -15,10 +15,12 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("Kubewright as each kubeadm release, beside that release, with clusters of each")
         .time("70 min")
         .results("Releases of kubeadm")
-        .example("--only v1.36"),
+        .takes("[VERSION]...")
+        .example("v1.36"),
     Command::campaign("upgrades", upgrades::FLAGS, upgrades::run)
         .about("clusters upgraded by kubeadm and Kubewright in turn, while a client writes")
         .results("Upgrades")
+        .takes("[ours | reference]")
         .example("--from v1.36.8 --pairs 1"),
     Command::campaign("upgrade-faults", upgrade_faults::FLAGS, upgrade_faults::run)
         .about("upgrades that fail, and upgrades killed at every recorded change")
@@ -27,9 +29,9 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("--every 30"),
     Command::campaign("together", together::FLAGS, together::run)
         .about("features after and in the middle of each other, on clusters that kubeadm made and people edited")
-        .time("60 min")
         .results("Features together")
-        .example("--only keys"),
+        .takes("[SCENARIO]...")
+        .example("keys"),
     Command::campaign("years", years::FLAGS, years::run)
         .about("clusters live through random operations, edits and faults, and a model checks them after each step")
         .time("at most 40 min for each cluster")
@@ -43,22 +45,13 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("--rounds 5"),
     Command::campaign("endpoints", endpoints::FLAGS, endpoints::run)
         .about("one control-plane node becomes three while a client writes; then each loses power, or hangs; with both kinds of endpoint")
+        .takes("[proxy | virtual]...")
         .time("30 min")
         .results("High availability"),
     Command::campaign("proxy-zones", proxy_zones::FLAGS, proxy_zones::run)
         .about("the proxy prefers its zone and leaves a failed API server; what the checks of 1000 proxies cost")
         .time("4 min")
         .results("Large clusters"),
-    Command::campaign("faults", faults::FLAGS, faults::run)
-        .about("network, tokens, certificates and etcd members fail while nodes join")
-        .time("15 min")
-        .results("High availability")
-        .example("--only token"),
-    Command::campaign("certificates-renew", certificates_renew::FLAGS, certificates_renew::run)
-        .about("certificates that live for 20 minutes stay valid for 90, while a node is off and the API server is away")
-        .time("100 min; 12 min with `--short`")
-        .results("Certificates")
-        .example("--short"),
     Command::campaign("rotate-ca", rotate_ca::FLAGS, rotate_ca::run)
         .about("all CAs and the service account key are replaced while clients ask; rotations are aborted, and killed at every change")
         .time("20 min for `rotation`")
@@ -71,22 +64,12 @@ pub const CAMPAIGNS: &[Command] = &[
         .results("Large clusters")
         .takes("[defaults | tuned | sizes]...")
         .example("tuned --nodes 300 --rounds 1"),
-    Command::campaign("external-etcd", external_etcd::FLAGS, external_etcd::run)
-        .about("etcd on three separate machines, and a control plane that uses it")
-        .time("10 min")
-        .results("High availability"),
-    Command::campaign("events-etcd", events_etcd::FLAGS, events_etcd::run)
-        .about("an etcd for events is lost and comes back; its certificates are renewed, and its CA is replaced")
-        .results("Large clusters")
-        .example("--minutes 2"),
     Command::campaign("kill", kill_campaign::FLAGS, kill_campaign::run)
         .about("a killed command resumes, or is undone")
         .time("`init` 60 min, `join` 5 min")
         .results("Interruptions")
-        .example("--operation join --every 10"),
-    Command::campaign("foreign", foreign::FLAGS, foreign::run)
-        .about("`undo` and `reset` leave alone what others have put on a host")
-        .results("Interruptions"),
+        .takes("[init | join | control-plane-join | renew]")
+        .example("join --every 10"),
     Command::campaign("fuzz", fuzz::FLAGS, fuzz::run)
         .about("inputs that a reader of configurations, kubeconfigs, certificates, ... does not survive")
         .time("10 min for each of ten readers")
@@ -94,29 +77,10 @@ pub const CAMPAIGNS: &[Command] = &[
         .takes("[configuration | corefile | der | discovery | documents | kubeconfig | patches | pem | snapshot | token]...")
         .example("pem --seconds 60"),
     Command::campaign("etcd", etcd::FLAGS, etcd::run)
-        .about("lost clusters are restored, also by killed runs; snapshots beside `etcdctl`")
+        .about("killed restores resume; snapshots beside `etcdctl`")
         .results("Backups")
-        .example("--only zero"),
-    Command::campaign("encryption", encryption::FLAGS, encryption::run)
-        .about("12,000 Secrets are encrypted by runs that are killed; rotation, a KMS that fails, snapshots with old keys")
-        .time("45 min")
-        .results("Certificates")
-        .example("--only load --secrets 1000"),
-    Command::campaign("hard-way", hard_way::FLAGS, hard_way::run)
-        .about("workers join without kubeadm's help, one of them with OpenRC, and are removed"),
-    Command::campaign("selfhosting", selfhosting::FLAGS, selfhosting::run)
-        .about("control planes move into DaemonSets and back; power cuts and killed runs on the way")
-        .time("40 min")
-        .results("High availability")
-        .example("--only 1 --cuts 2"),
-    Command::campaign("hardened", hardened::FLAGS, hardened::run)
-        .about("a cluster with `--hardened` meets the CIS benchmark")
-        .results("Installation")
-        .example("--from v1.36.8"),
-    Command::campaign("cluster-file", cluster_file::FLAGS, cluster_file::run)
-        .about("plain Debian with an SSH server becomes a cluster by one file, and changes with it")
-        .results("Clusters from one file")
-        .example("--routes"),
+        .takes("[pace | kills]...")
+        .example("kills --every 10"),
     Command::campaign("cluster-three-hosts", cluster_file::three_hosts::FLAGS, cluster_file::three_hosts::run)
         .about("three addresses and a bundle become a highly available cluster; then each host loses power")
         .time("6 min")
@@ -125,14 +89,6 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("every field of the file changes while its cluster runs")
         .time("15 min")
         .results("Clusters from one file"),
-    Command::campaign("cluster-rotate-ca", cluster_file::rotation::FLAGS, cluster_file::rotation::run)
-        .about("`cluster rotate-ca` replaces the CAs, and the file goes on describing its cluster")
-        .example("--control-planes 1"),
-    Command::campaign("cluster-drift", cluster_file::drift::FLAGS, cluster_file::drift::run)
-        .about("`cluster drift` finds and restores settings that somebody has changed on nodes")
-        .time("5 min")
-        .results("Clusters from one file")
-        ,
     Command::campaign("cluster-kills", cluster_file::kills::FLAGS, cluster_file::kills::run)
         .about("`cluster apply` is killed at each question that it asks a host, and loses connections")
         .time("20 min")
@@ -165,7 +121,8 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("`kubewright doctor` names faults that were made on clusters, its advice repairs them, and it finds none on healthy ones")
         .time("90 min")
         .results("Diagnoses and errors")
-        .example("--kind single --keep"),
+        .takes("[single/ | pair/ | healthy/ | WORDS OF A NAME]...")
+        .example("single/ --keep"),
     Command::campaign("downloads", downloads::FLAGS, downloads::run)
         .about("the README's lines, a bundle and `dev up` work with servers that play the official ones")
         .time("12 min")
@@ -176,20 +133,16 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("installation", installation::FLAGS, installation::run)
         .about("packages make plain Debian and a machine with `rpm` a cluster, and are removed")
         .results("Installation")
-        .example("--system debian-12"),
-    Command::campaign("pod-network", pod_network::FLAGS, pod_network::run)
-        .about("clusters with the real Flannel, over IPv4 and both IP families, and its switch to `--windows`")
-        .time("15 min; 8 more to compile Flannel the first time")
-        .results("Installation"),
-    Command::campaign("examples", examples::FLAGS, examples::run)
-        .about("the files in `examples` make clusters: cloud-init, Ansible, OpenTofu")
-        .time("10 min")
-        .example("--only ansible"),
+        .takes("[debian-12 | debian-11 | rpm]...")
+        .example("debian-12"),
     Command::campaign("families", families::FLAGS, families::run)
         .about("machines with apt, with dnf and with a read-only `/usr` become nodes, and are restored")
-        .example("--family redhat"),
+        .takes("[debian | redhat | image]...")
+        .example("redhat"),
     Command::campaign("runtimes", runtimes::FLAGS, runtimes::run)
         .about("machines that have a container runtime already become nodes that use it")
+        .takes("[containerd | image | docker | second | cri-o | cri-dockerd]...")
+        .example("containerd docker")
         .time("15 min")
         .results("Installation"),
     Command::campaign("power-cuts", power_cuts::FLAGS, power_cuts::run)
@@ -216,7 +169,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("under Wine, the program for Windows prepares a machine, joins a real cluster, is upgraded, and is killed at every change")
         .takes("[build | units | life | kills | reference | flags | releases]...")
         .results("Windows")
-        .example("kills --only join"),
+        .example("kills --command join"),
     Command::campaign("mac", mac::FLAGS, mac::run)
         .about("the program for Macs passes the type check and clippy; it is neither linked nor run"),
 ];

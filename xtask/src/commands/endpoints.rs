@@ -14,20 +14,22 @@ use dev::machine::Machine;
 use super::test::expect;
 use super::writer::{Reads, Writer};
 use super::{BUILD, Ground, VERSION, build};
-use crate::arguments::{Arguments, Flag, SAMPLE};
+use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::{eventually, prepared_machines, shell};
 use crate::story::Story;
 
-pub const FLAGS: &[Flag] = &[SAMPLE, VERSION, WRITE, BUILD];
+pub const FLAGS: &[Flag] = &[VERSION, WRITE, BUILD];
 
 const CLUSTER: &str = "endpoints";
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The kinds of endpoint, with their titles in the results.
-const KINDS: [(Endpoint, &str); 2] =
-    [(Endpoint::Local, "With a proxy on every node"), (Endpoint::Virtual, "With a virtual address")];
+/// The kinds of endpoint, with their names, and their titles in the results.
+const KINDS: [(&str, Endpoint, &str); 2] = [
+    ("proxy", Endpoint::Local, "With a proxy on every node"),
+    ("virtual", Endpoint::Virtual, "With a virtual address"),
+];
 
 /// The longest allowed time without an acknowledged write when a machine or an API server fails.
 const OUTAGE: Duration = Duration::from_secs(5);
@@ -73,7 +75,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone()))
     };
     let mut tables = String::new();
-    for (kind, title) in arguments.cases(KINDS)? {
+    for (_, kind, title) in arguments.parts(KINDS, |it| it.0)? {
         let cluster = prepared_machines(&lab, &set, &spec)?;
         let mut story = Story::begin(&progress);
         let endpoint = grow(&cluster, &program, kind, &mut story)?;

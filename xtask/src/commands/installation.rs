@@ -18,11 +18,9 @@ use crate::error::Error;
 use crate::fixture::{ensure_bundle, host, init_config, plain_machines, step};
 use crate::progress::Progress;
 
-const SYSTEM: Flag =
-    Flag { name: "--system", value: Some("NAME"), help: "debian-12, debian-11 or rpm (default: all)" };
 const PACKAGES: Flag =
     Flag { name: "--packages", value: Some("DIRECTORY"), help: "try these packages (default: make them)" };
-pub const FLAGS: &[Flag] = &[SYSTEM, PACKAGES];
+pub const FLAGS: &[Flag] = &[PACKAGES];
 
 /// A distribution, with its commands for installing and removing packages.
 struct System {
@@ -73,13 +71,7 @@ const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl wait 
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
-    let only = arguments.text(SYSTEM.name);
-    let systems: Vec<&System> =
-        SYSTEMS.iter().filter(|system| only.is_none_or(|name| system.name == name)).collect();
-    if systems.is_empty() {
-        let value = only.unwrap_or_default().to_owned();
-        return Err(Error::NoChoice { flag: SYSTEM.name, allowed: "debian-12, debian-11, rpm", value });
-    }
+    let systems = arguments.parts(&SYSTEMS, |it| it.name)?;
     let lab = open_lab()?;
     components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
     components::ensure_packages(LINTERS, &mut &progress)?;

@@ -9,7 +9,7 @@ use super::{Cluster, ClusterError};
 use crate::machine::{Machine, Stage};
 
 /// The files that the control plane needs to reach etcd: the CA certificate, the client certificate and its key.
-pub const ETCD_CLIENT_FILES: [&str; 3] = [
+const ETCD_CLIENT_FILES: [&str; 3] = [
     "/etc/kubernetes/pki/etcd/ca.crt",
     "/etc/kubernetes/pki/apiserver-etcd-client.crt",
     "/etc/kubernetes/pki/apiserver-etcd-client.key",
@@ -22,9 +22,8 @@ const MAKE_KEY: &str = "mkdir -p /root/.ssh && { [ -e /root/.ssh/id_ed25519 ] ||
     echo 'StrictHostKeyChecking accept-new' >/root/.ssh/config && cat /root/.ssh/id_ed25519.pub";
 
 impl Cluster<'_> {
-    /// Creates etcd on its machines unless it exists, and returns the fields for `ClusterConfiguration`. With
-    /// `http_port`, etcd serves HTTP there and only gRPC on the client port.
-    pub fn provide_etcd(&self, program: &Path, http_port: Option<u16>) -> Result<String, ClusterError> {
+    /// Creates etcd on its machines unless it exists, and returns the fields for `ClusterConfiguration`.
+    pub fn provide_etcd(&self, program: &Path) -> Result<String, ClusterError> {
         let machines: Vec<&Machine> = self.machines_of(Role::Etcd).collect();
         let pending = self.machines_without_node();
         if machines.iter().any(|machine| pending.contains(&machine.name())) {
@@ -34,26 +33,20 @@ impl Cluster<'_> {
             first.write_file(CONFIG, self.init_config()?.as_bytes(), 0o600)?;
             let hosts = machines.iter().map(|it| format!("{}={}", it.name(), it.addresses().v4));
             let hosts: Vec<String> = hosts.collect();
-            let http_port = http_port.unwrap_or_default().to_string();
-            let mut command =
-                vec![KUBEWRIGHT, "etcd", "create", "--config", CONFIG, "--http-port", &http_port];
+            let mut command = vec![KUBEWRIGHT, "etcd", "create", "--config", CONFIG];
             command.extend(hosts.iter().map(String::as_str));
             first.command(&command).timeout(ETCD_CREATE_TIMEOUT).succeed()?;
             machines.iter().try_for_each(|machine| self.claim.reached(machine, Stage::Member))?;
         }
-        Ok(self.external_etcd_fields(http_port))
+        Ok(self.external_etcd_fields())
     }
 
     /// The fields of `ClusterConfiguration` that describe the external etcd.
-    pub fn external_etcd_fields(&self, http_port: Option<u16>) -> String {
-        let list = |name: &str, port: u16| {
-            let urls = self
-                .machines_of(Role::Etcd)
-                .map(|it| format!("    - https://{}:{port}\n", it.addresses().v4));
-            format!("    {name}:\n{}", urls.collect::<String>())
-        };
-        let http = http_port.map_or_else(String::new, |port| list("httpEndpoints", port));
-        let endpoints = list("endpoints", CLIENT_PORT) + &http;
+    fn external_etcd_fields(&self) -> String {
+        let urls = self
+            .machines_of(Role::Etcd)
+            .map(|it| format!("    - https://{}:{CLIENT_PORT}\n", it.addresses().v4));
+        let endpoints = format!("    endpoints:\n{}", urls.collect::<String>());
         let [ca, certificate, key] = ETCD_CLIENT_FILES;
         format!(
             "etcd:\n  external:\n{endpoints}    caFile: {ca}\n    certFile: {certificate}\n    keyFile: {key}\n"

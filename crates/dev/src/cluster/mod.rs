@@ -29,7 +29,6 @@ pub use bootstrap::{ControlPlaneJoins, JoinTicket};
 pub use endpoint::{Endpoint, KUBEWRIGHT, kubeconfig_for_host};
 pub use error::ClusterError;
 pub use etcd::{EtcdMember, etcd_members};
-pub use external_etcd::ETCD_CLIENT_FILES;
 pub use images::import_images;
 pub use plain::{add_plain, boot_plain};
 pub use pod_network::{CONFLIST, render_conflist};

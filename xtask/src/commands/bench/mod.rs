@@ -150,7 +150,7 @@ const MEASURES: &[Measure] = &[
 ];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let mut wanted = choose(&arguments.words)?;
+    let mut wanted = arguments.parts(MEASURES.iter(), |it| it.name)?;
     let progress = Progress::begin();
     let mut tell = |line: &str| progress.tell(line);
     let lab = open_lab()?;
@@ -185,34 +185,14 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The benchmarks with these names, or all of them if `names` is empty.
-fn choose(names: &[String]) -> Result<Vec<&'static Measure>, Error> {
-    if names.is_empty() {
-        return Ok(MEASURES.iter().collect());
-    }
-    let find = |name: &String| {
-        let unknown = || Error::UnexpectedWord { word: name.clone() };
-        MEASURES.iter().find(|measure| measure.name == name).ok_or_else(unknown)
-    };
-    names.iter().map(find).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::commands::campaigns::offers;
 
     #[test]
-    fn measures_are_chosen_by_name() {
-        let check = |names: &[&str], expected: &[&str]| {
-            let names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
-            let chosen: Vec<_> = choose(&names).unwrap().iter().map(|measure| measure.name).collect();
-            assert_eq!(chosen, expected);
-        };
-        check(&["join", "init"], &["join", "init"]);
+    fn the_usage_lists_all_measures() {
         let all: Vec<_> = MEASURES.iter().map(|measure| measure.name).collect();
-        check(&[], &all);
         assert!(offers("bench", &all));
-        assert!(choose(&["speed".to_owned()]).is_err());
     }
 }

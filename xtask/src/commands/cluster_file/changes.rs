@@ -9,14 +9,15 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::trial::{ClusterSpec, SETTINGS, Trial, as_administrator, attempt};
-use crate::arguments::{Arguments, Flag, SAMPLE};
+use crate::arguments::{Arguments, Flag};
 use crate::commands::packages::answer;
 use crate::commands::test::expect;
 use crate::commands::{BUILD, Ground, build};
 use crate::documents::{read, write};
 use crate::error::Error;
 
-pub const FLAGS: &[Flag] = &[SAMPLE, BUILD];
+const STEPS: Flag = Flag { name: "--steps", value: Some("N"), help: "stop after so many changes" };
+pub const FLAGS: &[Flag] = &[STEPS, BUILD];
 
 const NAME: &str = "cluster-changes";
 const TABLE: &str = include_str!("changes.toml");
@@ -85,7 +86,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     beside_file(&trial, &table.before)?;
     write(&trial.file(), &(table.file + SETTINGS))?;
     trial.apply("two hosts become a cluster", "create the cluster")?;
-    for change in arguments.cases(&table.change)? {
+    for change in table.change.iter().take(arguments.number(STEPS.name, std::num::NonZeroUsize::MAX)?.get()) {
         let fields = change.fields.join(", ");
         make(&trial, change)?;
         progress.tell(&format!("{fields}: {:?}; restarted: {:?}", change.outcome, change.restarts));

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use dev::machine::Machine;
 
+use super::READY;
 use super::trial::{ClusterSpec, Listed, Trial, attempt};
 use crate::arguments::{Arguments, Flag};
 use crate::commands::test::expect;
@@ -21,7 +22,6 @@ const EVERY: Flag =
 pub const FLAGS: &[Flag] = &[EVERY, BUILD, WRITE];
 
 const NAME: &str = "cluster-kills";
-const READY: &str = "kubectl wait --for=condition=Ready node --all --timeout=300s";
 /// Prints the names of the cordoned nodes.
 const CORDONED: &str =
     "kubectl get nodes --output jsonpath='{.items[?(@.spec.unschedulable)].metadata.name}'";

@@ -47,8 +47,6 @@ pub enum Listed {
     Present,
     /// The host must leave the cluster.
     Absent,
-    /// The file does not list the host.
-    Not,
 }
 
 /// The settings that are written into the cluster file.
@@ -166,7 +164,6 @@ impl<'a> Trial<'a> {
             let state = match listed(&name) {
                 Listed::Present => "present",
                 Listed::Absent => "absent",
-                Listed::Not => continue,
             };
             let role = if name.starts_with("cp") { "control-plane" } else { "worker" };
             text.push_str(&format!(

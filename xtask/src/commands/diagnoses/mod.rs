@@ -18,18 +18,11 @@ use crate::documents::results::{CampaignReport, WRITE};
 use crate::error::Error;
 use crate::progress::Progress;
 
-const ONLY: Flag = Flag {
-    name: "--only",
-    value: Some("WORDS,..."),
-    help: "only faults and clusters whose name contains these words, or those after a comma",
-};
 const FROM: Flag = Flag {
     name: "--from",
     value: Some("WORDS"),
     help: "begin with the first case whose name contains these words",
 };
-const KIND: Flag =
-    Flag { name: "--kind", value: Some("KIND"), help: "only one kind of case: single, pair or healthy" };
 const CLUSTER: Flag = Flag {
     name: "--cluster",
     value: Some("NAME"),
@@ -40,7 +33,7 @@ const KEEP: Flag = Flag {
     value: None,
     help: "make each fault, and leave its cluster to somebody who wants to look for the cause",
 };
-pub const FLAGS: &[Flag] = &[BUILD, KIND, ONLY, FROM, CLUSTER, KEEP, WRITE];
+pub const FLAGS: &[Flag] = &[BUILD, FROM, CLUSTER, KEEP, WRITE];
 
 /// The number of diagnoses of a healthy cluster. The first one runs right after its creation.
 const LOOKS: usize = 10;
@@ -100,28 +93,18 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 }
 
 fn chosen_cases(arguments: &Arguments) -> Result<Vec<Case>, Error> {
-    let [words, first] = [ONLY.name, FROM.name].map(|flag| arguments.text(flag).unwrap_or_default());
-    let kind = arguments.text(KIND.name);
-    if let Some(value) = kind.filter(|kind| !KINDS.iter().any(|known| known.name == *kind)) {
-        return Err(Error::NoChoice {
-            flag: KIND.name,
-            allowed: "single, pair, healthy",
-            value: value.into(),
-        });
-    }
-    let of_kind = cases::load()?.into_iter().filter(|case| kind.is_none_or(|kind| case.kind() == kind));
-    let cases: Vec<Case> = of_kind
-        .skip_while(|case| !case.name().contains(first))
-        .filter(|case| words.split(',').any(|words| case.name().contains(words)))
-        .collect();
-    if cases.is_empty() && !first.is_empty() {
+    let first = arguments.text(FROM.name).unwrap_or_default();
+    let named = arguments.parts_where(cases::load()?, |case, word| {
+        format!("{}/{}", case.kind(), case.name()).contains(word)
+    })?;
+    let cases: Vec<Case> = named.into_iter().skip_while(|case| !case.name().contains(first)).collect();
+    if cases.is_empty() {
         return Err(Error::NoChoice {
             flag: FROM.name,
             allowed: "words from the name of a case",
             value: first.into(),
         });
     }
-    arguments.check_only(|_| !cases.is_empty())?;
     Ok(cases)
 }
 

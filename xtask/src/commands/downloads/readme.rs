@@ -6,7 +6,6 @@ use dev::cluster::import_images;
 use dev::cluster::kubeadm_config::PATH;
 use dev::components::ensure_flannel;
 
-use crate::commands::pod_network::with_ranges;
 use crate::commands::{Ground, build};
 use crate::error::Error;
 use crate::fixture::{init_config, plain_machines, step};
@@ -35,7 +34,7 @@ pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Pa
     step(progress, machine, PREPARE, &format!("SSL_CERT_FILE=/root/sites/ca.pem {PREPARE} {MIRROR}"))?;
     flannel.iter().try_for_each(|image| import_images(machine, &image.archive))?;
     // The configuration has only what a machine needs that shares this host's kernel.
-    let config = with_ranges(&init_config(lab, machine, &set.version)?, None);
+    let config = init_config(lab, machine, &set.version)?.replace("podSubnet:", "# podSubnet:");
     machine.write_file(PATH, config.as_bytes(), 0o600)?;
     step(progress, machine, INIT, &format!("{INIT} --config {PATH}"))?;
     step(progress, machine, "the node and all Pods are Ready", READY).map(drop)

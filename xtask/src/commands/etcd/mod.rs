@@ -1,10 +1,7 @@
-//! `cargo xtask campaign etcd`: destroys etcd clusters and rebuilds them.
+//! `cargo xtask campaign etcd`: measures snapshots and restores, and kills restores.
 
 mod kills;
-mod old_image;
 mod pace;
-mod schedule;
-mod zero;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -22,18 +19,12 @@ use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[
     VERSION,
-    Flag {
-        name: "--only",
-        value: Some("PART"),
-        help: "\"zero\", \"hardened\", \"old-image\", \"schedule\", \"pace\" or \"kills\" (default: all)",
-    },
     Flag { name: "--every", value: Some("N"), help: "kill a run at each N-th of its mutations (default: 1)" },
     Flag { name: "--pairs", value: Some("N"), help: "snapshots by each program and size (default: 5)" },
     BUILD,
 ];
 
 const CLUSTER: &str = "etcd";
-const PARTS: [&str; 6] = ["zero", "hardened", "old-image", "schedule", "pace", "kills"];
 const PROGRAM: &str = "/usr/local/bin/kubewright";
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -46,34 +37,15 @@ struct Stand<'a> {
 }
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    arguments.check_only(|only| PARTS.contains(&only))?;
+    let parts = arguments.parts(["pace", "kills"], |it| it)?;
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let program = build::chosen(&arguments)?;
     let stand = Stand { lab: &lab, set: &set, program: &program, progress: &progress };
-    let only = arguments.text("--only");
-    let is_wanted = |part: &str| only.is_none_or(|only| only == part);
-    if is_wanted("zero") {
-        zero::run(&stand)?;
-    }
-    if is_wanted("hardened") {
-        zero::run_hardened(&stand)?;
-    }
-
-    if is_wanted("old-image") {
-        let set = dev::components::ensure(&lab.dirs().cache, old_image::VERSION, &mut &progress)?;
-        old_image::run(&Stand { set: &set, ..stand })?;
-    }
-    if is_wanted("schedule") {
-        schedule::run(&stand)?;
-    }
-    if is_wanted("pace") {
+    if parts.contains(&"pace") {
         pace::run(&stand, arguments.number("--pairs", 5)?)?;
     }
-    if is_wanted("kills") {
-        let program = match arguments.text(BUILD.name) {
-            Some(path) => path.into(),
-            None => build::for_this_machine(&["failpoints"])?,
-        };
+    if parts.contains(&"kills") {
+        let program = build::chosen_with(&arguments, &["failpoints"])?;
         kills::run(&Stand { program: &program, ..stand }, arguments.number("--every", 1_usize)?.max(1))?;
     }
 
@@ -81,8 +53,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 }
 
 impl<'a> Stand<'a> {
-    /// Creates machines with only the prerequisites of a node, and the program under the name `kubewright`.
-    fn machines(&self) -> Result<Temporary<Cluster<'a>>, Error> {
+    /// Creates a working cluster, with the program under the name `kubewright` too.
+    fn cluster(&self) -> Result<Temporary<Cluster<'a>>, Error> {
         let spec = ClusterSpec {
             workers: 0,
             ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(self.program.to_owned()))
@@ -91,12 +63,6 @@ impl<'a> Stand<'a> {
         for machine in cluster.machines() {
             machine.copy_in(self.program, PROGRAM, 0o755)?;
         }
-        Ok(cluster)
-    }
-
-    /// Creates a working cluster.
-    fn cluster(&self) -> Result<Temporary<Cluster<'a>>, Error> {
-        let cluster = self.machines()?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
         cluster.wait_for_nodes(STEP_TIMEOUT)?;
         Ok(cluster)

@@ -22,9 +22,7 @@ use crate::error::Error;
 use crate::fixture::{ensure_bundle, host, init_config, plain_machines, step};
 use crate::progress::Progress;
 
-const FAMILY: Flag =
-    Flag { name: "--family", value: Some("NAME"), help: "debian, redhat or image (default: all)" };
-pub const FLAGS: &[Flag] = &[FAMILY, BUILD];
+pub const FLAGS: &[Flag] = &[BUILD];
 
 /// A family of distributions.
 struct Family {
@@ -107,13 +105,7 @@ const BOOKS: [&str; 7] =
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
-    let only = arguments.text(FAMILY.name);
-    let families: Vec<&Family> =
-        FAMILIES.iter().filter(|family| only.is_none_or(|name| family.name == name)).collect();
-    if families.is_empty() {
-        let value = only.unwrap_or_default().to_owned();
-        return Err(Error::NoChoice { flag: FAMILY.name, allowed: "debian, redhat, image", value });
-    }
+    let families = arguments.parts(&FAMILIES, |it| it.name)?;
     let lab = open_lab()?;
     let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
     let program = build::chosen(&arguments)?;

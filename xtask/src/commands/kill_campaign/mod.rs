@@ -19,7 +19,7 @@ use ledger::Ledger;
 use round::{Unbroken, Verdict};
 
 use super::build;
-use super::{DEFAULT_VERSION, VERSION, open_lab};
+use super::{BUILD, DEFAULT_VERSION, VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
@@ -27,11 +27,7 @@ use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[
     VERSION,
-    Flag {
-        name: "--operation",
-        value: Some("OPERATION"),
-        help: "init (default), join, control-plane-join or renew",
-    },
+    BUILD,
     Flag { name: "--points", value: Some("A-B"), help: "only these points" },
     Flag { name: "--every", value: Some("N"), help: "only each N-th of them" },
     Flag { name: "--without-record", value: None, help: "delete the record after each kill" },
@@ -49,12 +45,12 @@ const ATTEMPTS: usize = 3;
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
     let mut tell = |line: &str| progress.tell(line);
-    let operation = operation(&arguments)?;
+    let operation = arguments.part(Operation::ALL, |it| it.name())?.unwrap_or(Operation::Init);
     let lab = open_lab()?;
     let version = arguments.text(VERSION.name).unwrap_or(DEFAULT_VERSION);
     let set = dev::components::ensure(&lab.dirs().cache, version, &mut &progress)?;
     let directory = lab.dirs().state.join("kill-campaign");
-    let program = keep(&build::for_this_machine(&["failpoints"])?, &directory)?;
+    let program = keep(&build::chosen_with(&arguments, &["failpoints"])?, &directory)?;
     let sequel = match (arguments.has("--undo"), arguments.has("--without-record")) {
         (true, _) => Sequel::Undo,
         (false, true) => Sequel::AgainWithoutRecord,
@@ -121,14 +117,6 @@ fn visit(
     tell(&format!("{number}: {point} {step}, {what}: resumed in {:.1} s, {word}", outcome.resumed));
     faults.iter().for_each(|fault| tell(fault));
     ledger.add(outcome)
-}
-
-fn operation(arguments: &Arguments) -> Result<Operation, Error> {
-    const FLAG: &str = "--operation";
-    let Some(value) = arguments.text(FLAG) else { return Ok(Operation::Init) };
-    let known = Operation::ALL.into_iter().find(|operation| operation.name() == value);
-    let allowed = "init, join, control-plane-join and renew";
-    known.ok_or_else(|| Error::NoChoice { flag: FLAG, allowed, value: value.to_owned() })
 }
 
 fn range(arguments: &Arguments, counted: usize) -> Result<RangeInclusive<usize>, Error> {

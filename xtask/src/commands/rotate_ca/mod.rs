@@ -32,12 +32,8 @@ const SCENARIOS: [(&str, Scenario); 3] =
     [("rotation", rotation::run), ("aborts", aborts::run), ("kills", kills::run)];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let words = &arguments.words;
-    if let Some(word) = words.iter().find(|word| SCENARIOS.iter().all(|(name, _)| name != *word)) {
-        return Err(Error::UnexpectedWord { word: word.clone() });
-    }
-    let is_selected =
-        |name: &str| words.iter().any(|word| word == name) || (words.is_empty() && name == "rotation");
+    let selected = arguments.parts(SCENARIOS, |it| it.0)?;
+    let is_selected = |name: &str| selected.iter().any(|it| it.0 == name);
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let program = match arguments.text(BUILD.name) {
         None if is_selected("kills") => build::for_this_machine(&["failpoints"])?,
@@ -54,7 +50,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let stage = Stage { cluster, is_hardened, missed: Mutex::default() };
     stage.make_nodes(&program)?;
     let mut story = Story::begin(&progress);
-    let selected: Vec<_> = SCENARIOS.into_iter().filter(|(name, _)| is_selected(name)).collect();
     for (name, scenario) in &selected {
         progress.tell(name);
         scenario(&stage, &mut story)?;

@@ -19,13 +19,12 @@ use crate::error::Error;
 use crate::fixture::{ensure_bundle, host, init_config, plain_machines, step};
 use crate::progress::Progress;
 
-const RUNTIME: Flag = Flag { name: "--runtime", value: Some("NAME"), help: "one of them (default: all)" };
 const PROGRAMS: Flag = Flag {
     name: "--programs",
     value: Some("DIRECTORY"),
     help: "has crio, pinns and cri-dockerd, for which Debian has no packages",
 };
-pub const FLAGS: &[Flag] = &[RUNTIME, PROGRAMS, BUILD];
+pub const FLAGS: &[Flag] = &[PROGRAMS, BUILD];
 
 /// The socket of the second runtime, at CRI-O's usual path.
 const SECOND: &str = "unix:///var/run/crio/crio.sock";
@@ -47,13 +46,10 @@ const RUNC: &str = include_str!("runc.pl");
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
-    let only = arguments.text(RUNTIME.name);
     let programs = arguments.text(PROGRAMS.name).map(Path::new);
-    let cases: Vec<&Case> = CASES.iter().filter(|case| only.is_none_or(|name| case.name == name)).collect();
-    if cases.is_empty() {
-        let value = only.unwrap_or_default().to_owned();
-        let allowed = "containerd, image, docker, second, cri-o, cri-dockerd";
-        return Err(Error::NoChoice { flag: RUNTIME.name, allowed, value });
+    let cases = arguments.parts(&CASES, |it| it.name)?;
+    if programs.is_none() && cases.iter().any(|case| !case.programs.is_empty()) {
+        return Err(Error::NoValue { flag: PROGRAMS.name });
     }
     let lab = open_lab()?;
     let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
@@ -61,10 +57,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 
     let bundle = ensure_bundle(&program, &set.version, &[])?;
     for case in cases {
-        if !case.programs.is_empty() && programs.is_none() {
-            progress.tell(&format!("{}: left out, for want of {}", case.name, PROGRAMS.name));
-            continue;
-        }
         let bundle = &bundle;
         Trial { lab: &lab, set: &set, case, program: &program, programs, bundle, progress: &progress }
             .run()?;

@@ -28,11 +28,8 @@ pub const FLAGS: &[Flag] = &[NODES, ROUNDS, VERSION, WRITE, BUILD];
 const PARTS: [&str; 3] = ["defaults", "tuned", "sizes"];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let words = &arguments.words;
-    if let Some(word) = words.iter().find(|word| !PARTS.contains(&word.as_str())) {
-        return Err(Error::UnexpectedWord { word: word.clone() });
-    }
-    let is_selected = |part: &str| words.is_empty() || words.iter().any(|word| word == part);
+    let parts = arguments.parts(PARTS, |it| it)?;
+    let is_selected = |part: &str| parts.contains(&part);
     let (nodes, rounds) = (arguments.number(NODES.name, 1000)?, arguments.number(ROUNDS.name, 5)?);
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let mut stand = Stand::up(&lab, &set, &build::chosen(&arguments)?, Story::begin(&progress))?;

@@ -22,11 +22,6 @@ use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[
     Flag {
-        name: "--only",
-        value: Some("VERSION"),
-        help: "only this release or minor version (default: all, a candidate too)",
-    },
-    Flag {
         name: "--program",
         value: Some("PATH"),
         help: "the program under test (default: built from this tree)",
@@ -40,19 +35,18 @@ const KUBELET: &str = "/usr/bin/kubelet";
 
 /// Runs all comparisons and the scenarios in `SCENARIOS` for each release.
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let all = || components::candidate().into_iter().chain(components::releases());
-    let is_named = |version: &str, only: &str| version == only || version.starts_with(&format!("{only}."));
-    arguments.check_only(|only| all().any(|version| is_named(&version, only)))?;
+    let all = components::candidate().into_iter().chain(components::releases());
+    let versions = arguments
+        .parts_where(all, |version, word| version == word || version.starts_with(&format!("{word}.")))?;
     let progress = Progress::begin();
     let tell = |line: &str| progress.tell(line);
     components::ensure_host_packages(&mut &progress)?;
     let program: PathBuf = build::chosen(&arguments)?;
     let comparer = build::tool("acceptance")?;
     let lab = open_lab()?;
-    let only = arguments.text("--only");
     let mut report = CampaignReport::new(&arguments, "releases");
     let mut clean = true;
-    for version in all().filter(|version| only.is_none_or(|only| is_named(version, only))) {
+    for version in versions {
         tell(&format!("as kubeadm {version}"));
         let set = components::ensure(&lab.dirs().cache, &version, &mut &progress)?;
         let (mut compared, mut ran) = (Report::default(), Report::default());

@@ -12,12 +12,12 @@ use std::time::{Duration, Instant};
 use dev::components::{self, Debian};
 use dev::machine::Machine;
 
-use super::examples::ansible::ensure_modules;
 use super::test::expect;
 use super::{BUILD, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::automation::ensure_ansible;
 use crate::fixture::{plain_machines, shell};
 use crate::progress::Progress;
 
@@ -140,7 +140,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     row("first `plan`, which copies the program to each host", stage.plan(&fine, &[], 0)?);
     row("`plan` again", stage.plan(&fine, &[], 0)?);
     row("`exec` of `true` on all hosts", stage.execute()?);
-    machine.send(&ensure_modules()?, MODULES)?;
+    machine.send(&ensure_ansible()?, MODULES)?;
     for (what, module) in ANSIBLE {
         row(what, stage.ansible(module)?);
     }

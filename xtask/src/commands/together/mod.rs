@@ -19,7 +19,6 @@ use crate::fixture::Supplies;
 use crate::jobs::{self, Job};
 use crate::progress::Progress;
 
-const ONLY: Flag = Flag { name: "--only", value: Some("NAMES"), help: "only these files of tests/together" };
 const FROM: Flag =
     Flag { name: "--from", value: Some("LINE"), help: "go on at this line, on a kept cluster" };
 const DUE: Flag = Flag {
@@ -27,13 +26,11 @@ const DUE: Flag = Flag {
     value: None,
     help: "leave out the files that have passed with the commit of the program",
 };
-pub const FLAGS: &[Flag] = &[ONLY, DUE, KEEP, FROM, VERBOSE, BUILD];
+pub const FLAGS: &[Flag] = &[DUE, KEEP, FROM, VERBOSE, BUILD];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let chosen = match arguments.text(ONLY.name) {
-        Some(names) => names.split(',').map(Scenario::named).collect::<Result<_, _>>()?,
-        None => Scenario::all()?,
-    };
+    let mut chosen = arguments.parts(Scenario::all()?, |it| &it.name)?;
+    chosen.sort_by_key(|it| (it.cluster.clone(), it.name != it.cluster));
     let features: &[&str] = if chosen.iter().any(|it| it.needs.failpoints) { &["failpoints"] } else { &[] };
     let program = build::chosen_with(&arguments, features)?;
     let build = BuildIdentity::of(&program)?;
@@ -50,19 +47,26 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         from: arguments.number(FROM.name, 0)?,
         verbose: arguments.has(VERBOSE.name),
     };
-    let play = |scenario: &Scenario| {
-        let is_resumed = options.from > 0;
-        let mut verdict =
-            if is_resumed { ScenarioVerdict::load(scenario)? } else { ScenarioVerdict::not_run(scenario) };
-        verdict.save(scenario)?;
-        scenario.play(&supplies, options, &progress, |claim, outcome| {
-            verdict.note(claim, outcome, &build, is_resumed);
-            verdict.save(scenario)
-        })
+    // A failure ends the scenarios of its cluster, and leaves their further claims as not run.
+    let play = |scenarios: &[&Scenario]| {
+        let (is_resumed, mut cluster) = (options.from > 0, None);
+        for scenario in scenarios.iter().filter(|_| !is_resumed) {
+            ScenarioVerdict::not_run(scenario).save(scenario)?;
+        }
+        for scenario in scenarios {
+            let mut verdict = ScenarioVerdict::load(scenario)?;
+            cluster = Some(scenario.play(&supplies, cluster, options, &progress, |claim, outcome| {
+                verdict.note(claim, outcome, &build, is_resumed);
+                verdict.save(scenario)
+            })?);
+        }
+        Ok(())
     };
-    let ends = jobs::run(
-        due.iter().map(|it| Job::new(it.needs.load(), || play(it).inspect_err(report).is_ok())).collect(),
-    );
+    let jobs = due.chunk_by(|one, next| one.cluster == next.cluster).map(|scenarios| {
+        let load = scenarios.first().map_or(1, |it| it.needs.load());
+        Job::new(load, || play(scenarios).inspect_err(report).is_ok())
+    });
+    let ends = jobs::run(jobs.collect());
     figures::publish()?;
     let mut has_passed = !ends.contains(&false);
     for scenario in &chosen {

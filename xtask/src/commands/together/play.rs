@@ -21,16 +21,19 @@ pub struct Options {
 
 impl Scenario {
     /// Runs the steps, up to the first failure. `on_claim` gets each claim that fails, or all of whose steps pass in this run.
-    pub fn play(
-        &self,
-        supplies: &Supplies,
+    ///
+    /// Returns the cluster, which the next scenario can take as `inherited`.
+    pub fn play<'a>(
+        &'a self,
+        supplies: &'a Supplies,
+        inherited: Option<Fixture<'a>>,
         options: Options,
         progress: &Progress,
         mut on_claim: impl FnMut(&Claim, ClaimOutcome) -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        let Self { name, needs, claims } = self;
+    ) -> Result<Fixture<'a>, Error> {
+        let Self { name, cluster, needs, claims } = self;
         let open = if options.from == 0 { Fixture::new } else { Fixture::open };
-        let fixture = open(supplies, &format!("together-{name}"), needs)?;
+        let fixture = inherited.map_or_else(|| open(supplies, &format!("together-{cluster}"), needs), Ok)?;
         let is_due = |step: &Step| step.line >= options.from;
         for claim in claims {
             for step in claim.steps.iter().filter(|step| is_due(step)) {
@@ -52,7 +55,7 @@ impl Scenario {
                 on_claim(claim, ClaimOutcome::Passed)?;
             }
         }
-        Ok(())
+        Ok(fixture)
     }
 }
 
@@ -68,6 +71,7 @@ fn perform(fixture: &Fixture<'_>, step: &Step, progress: &Progress) -> Result<St
             let read = |extension| fixture.succeed(machine, "a file", &format!("cat {script}.{extension}"));
             browser::show(script, &read("html")?.text(), &read("json")?.text(), progress)?
         }
+        Verb::ChecksNetwork => fixture.check_network().map(|()| String::new())?,
         Verb::IsOff => fixture.power_off(machine).map(|()| String::new())?,
         Verb::IsOn => fixture.power_on(machine).map(|()| String::new())?,
         Verb::IsNew => fixture.replace(&[machine]).map(|()| String::new())?,

@@ -12,8 +12,17 @@ const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/together"
 /// The life of one cluster.
 pub struct Scenario {
     pub name: String,
+    /// The scenario whose cluster it continues, or its own name.
+    pub cluster: String,
     pub needs: Needs,
     pub claims: Vec<Claim>,
+}
+
+/// The beginning of a file that shares the cluster of another.
+#[derive(serde::Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+struct Sequel {
+    cluster_of: String,
 }
 
 /// A sentence about the product, and the steps that show it.
@@ -60,6 +69,8 @@ pub enum Verb {
     IsOn,
     /// The machine is destroyed, and an empty one gets its name and address.
     IsNew,
+    /// Pods on all machines reach each other.
+    ChecksNetwork,
 }
 
 impl Scenario {
@@ -89,7 +100,14 @@ impl Scenario {
     pub(super) fn parse(name: &str, text: &str) -> Result<Self, Error> {
         let malformed = |found| Error::Scenario { fact: format!("{name}.txt is a scenario"), found };
         let head: Vec<&str> = text.lines().take_while(|line| !line.starts_with("= ")).collect();
-        let needs = toml::from_str(&head.join("\n")).map_err(|error| malformed(error.to_string()))?;
+        let (cluster, needs) = match toml::from_str(&head.join("\n")) {
+            Ok(Sequel { cluster_of }) => {
+                Self::named(&cluster_of).map(|first| (first.cluster, first.needs))?
+            }
+            Err(_) => {
+                (name.into(), toml::from_str(&head.join("\n")).map_err(|error| malformed(error.to_string()))?)
+            }
+        };
         let mut claims = Vec::new();
         for (number, line) in (1..).zip(text.lines()).skip(head.len()) {
             add(&mut claims, number, line.trim())
@@ -98,7 +116,7 @@ impl Scenario {
         if claims.is_empty() || claims.iter().any(|claim| claim.steps.is_empty()) {
             return Err(malformed("no claim, or a claim without steps".into()));
         }
-        Ok(Self { name: name.into(), needs, claims })
+        Ok(Self { name: name.into(), cluster, needs, claims })
     }
 }
 
@@ -128,6 +146,7 @@ fn add(claims: &mut Vec<Claim>, line: usize, text: &str) -> Option<()> {
                 ("is", "off") => (Verb::IsOff, rest),
                 ("is", "on") => (Verb::IsOn, rest),
                 ("is", "new") => (Verb::IsNew, rest),
+                ("checks", "network") => (Verb::ChecksNetwork, rest),
                 _ => return None,
             };
             let step = |machine: &str| Step {

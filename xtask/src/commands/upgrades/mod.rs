@@ -32,11 +32,10 @@ pub const FLAGS: &[Flag] = &[
     Flag { name: "--pairs", value: Some("N"), help: "upgrades by each program (default: 5)" },
     Flag { name: "--workers", value: Some("N"), help: "number of workers (default: 2)" },
     Flag { name: "--ours", value: None, help: "let this program make the clusters, instead of kubeadm" },
-    Flag { name: "--only", value: Some("ARM"), help: "upgrade once, by \"reference\" or \"ours\"" },
     Flag {
         name: "--bundle",
         value: Some("FILE"),
-        help: "with --only ours: empty nodes one after the other, and give them the programs of a bundle",
+        help: "with `ours`: empty nodes one after the other, and give them the programs of a bundle",
     },
     WRITE,
     BUILD,
@@ -51,7 +50,7 @@ const QUANTITIES: [(&str, &str); 4] = [
 ];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    arguments.check_only(|only| ["ours", "reference"].contains(&only))?;
+    let alone = arguments.part([("ours", Arm::Ours), ("reference", Arm::Reference)], |it| it.0)?;
     let progress = Progress::begin();
     let mut tell = |line: &str| progress.tell(line);
     let lab = open_lab()?;
@@ -70,8 +69,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         bundle: arguments.text("--bundle").map(Into::into),
         maker: if arguments.has("--ours") { Maker::Ours } else { Maker::Reference },
     };
-    if let Some(only) = arguments.text("--only") {
-        let arm = if only == "ours" { Arm::Ours } else { Arm::Reference };
+    if let Some((_, arm)) = alone {
         let sample = stand.upgrade(arm, &mut tell)?;
         tell(&format!("{arm}: {sample:.1?}"));
         return Ok(ExitCode::SUCCESS);

@@ -148,7 +148,7 @@ const SCENARIOS: &[Scenario] = &[
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
-    let selected = select(&arguments.words)?;
+    let selected = arguments.parts(SCENARIOS.iter(), |it| it.name)?;
     let only = arguments.text(SUITE.name).map(machines_check::debian).transpose()?;
     let lab = open_lab()?;
     let program = build::chosen(&arguments)?;
@@ -195,28 +195,13 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Returns the scenarios with these names, or all of them if no name is given.
-fn select(names: &[String]) -> Result<Vec<&'static Scenario>, Error> {
-    if names.is_empty() {
-        return Ok(SCENARIOS.iter().collect());
-    }
-    let find = |name: &String| {
-        let found = SCENARIOS.iter().find(|scenario| scenario.name == name);
-        found.ok_or_else(|| Error::UnexpectedWord { word: name.clone() })
-    };
-    names.iter().map(find).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::commands::campaigns::offers;
 
     #[test]
-    fn scenarios_are_selected_by_name() {
-        assert_eq!(select(&[]).unwrap().len(), SCENARIOS.len());
-        assert_eq!(select(&["life".to_owned()]).unwrap()[0].name, "life");
-        assert!(select(&["death".to_owned()]).is_err());
+    fn the_usage_lists_all_scenarios() {
         let names: Vec<_> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
         assert!(offers("whole-machines", &names));
     }

@@ -38,12 +38,12 @@ const WINDOWS_BUILD: Flag = Flag {
 };
 const EVERY: Flag =
     Flag { name: "--every", value: Some("N"), help: "kill only after every Nth change (default: 1)" };
-const ONLY: Flag =
-    Flag { name: "--only", value: Some("COMMAND"), help: "kill only prepare, join, upgrade or reset" };
+const KILLED_COMMAND: Flag =
+    Flag { name: "--command", value: Some("COMMAND"), help: "kill only prepare, join, upgrade or reset" };
 const FROM: Flag =
     Flag { name: "--from", value: Some("N"), help: "kill first after the Nth change (default: 1)" };
 const KEEP: Flag = Flag { name: "--keep", value: None, help: "keep the cluster and the files of Wine" };
-pub const FLAGS: &[Flag] = &[EVERY, FROM, ONLY, KEEP, WRITE, BUILD, WINDOWS_BUILD];
+pub const FLAGS: &[Flag] = &[EVERY, FROM, KILLED_COMMAND, KEEP, WRITE, BUILD, WINDOWS_BUILD];
 
 /// What compiles and runs programs for Windows.
 const WINE: &[Package] = &[
@@ -60,7 +60,8 @@ const USUAL_PARTS: [&str; 3] = ["build", "units", "life"];
 const ON_CLUSTER: [&str; 4] = ["life", "kills", "reference", "flags"];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let parts = select(&arguments.words)?;
+    let parts =
+        if arguments.words.is_empty() { USUAL_PARTS.into() } else { arguments.parts(PARTS, |it| it)? };
     let progress = Progress::begin();
     let mut story = Story::begin(&progress);
     if parts != ["releases"] {
@@ -78,13 +79,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let body = format!("| what happens | result |\n|---|---|\n{}", story.rows());
     publish(&arguments, "windows", "The program for Windows, under Wine", &body)?;
     Ok(ExitCode::SUCCESS)
-}
-
-fn select(words: &[String]) -> Result<Vec<&str>, Error> {
-    if let Some(word) = words.iter().find(|word| !PARTS.contains(&word.as_str())) {
-        return Err(Error::UnexpectedWord { word: word.clone() });
-    }
-    Ok(if words.is_empty() { USUAL_PARTS.into() } else { words.iter().map(String::as_str).collect() })
 }
 
 fn under_wine(arguments: &Arguments, parts: &[&str], story: &mut Story<'_>) -> Result<(), Error> {
@@ -118,7 +112,7 @@ fn on_cluster(
     story: &mut Story<'_>,
 ) -> Result<(), Error> {
     let points = kills::Points {
-        word: arguments.text(ONLY.name).unwrap_or_default(),
+        word: arguments.text(KILLED_COMMAND.name).unwrap_or_default(),
         from: arguments.number(FROM.name, NonZeroUsize::MIN)?.get(),
         every: arguments.number(EVERY.name, NonZeroUsize::MIN)?.get(),
     };
@@ -163,10 +157,7 @@ mod tests {
     use crate::commands::campaigns::offers;
 
     #[test]
-    fn parts_are_selected_by_name() {
-        assert_eq!(select(&[]).unwrap(), ["build", "units", "life"]);
-        assert_eq!(select(&["kills".to_owned()]).unwrap(), ["kills"]);
-        assert!(matches!(select(&["death".to_owned()]), Err(Error::UnexpectedWord { .. })));
+    fn the_usage_lists_all_parts() {
         assert!(offers("windows", &PARTS));
     }
 }

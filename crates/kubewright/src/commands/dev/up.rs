@@ -162,7 +162,7 @@ fn with_etcd(cluster: &Cluster<'_>, needed: String, progress: &mut dyn Progress)
         return Ok(needed);
     }
     progress.tell("etcd: certificates and members …");
-    with_field(&needed, &cluster.provide_etcd(Path::new(THIS_PROGRAM), None)?)
+    with_field(&needed, &cluster.provide_etcd(Path::new(THIS_PROGRAM))?)
 }
 
 fn with_field(needed: &str, field: &str) -> Result<String, DevError> {
