@@ -13,6 +13,7 @@ mod error;
 mod etcd_member;
 mod facts;
 mod features;
+mod flannel;
 mod ipvs;
 mod plan;
 mod plugins;

@@ -7,7 +7,7 @@ use host::action::Action;
 use host::packet_filter::PacketFilter;
 use host::{Diagnostic, Host, HostError, KeepTop, UnmountFlags};
 
-use super::{ipvs, rules};
+use super::{flannel, ipvs, rules};
 
 /// What a network plugin leaves on a node.
 struct Remains {
@@ -61,10 +61,11 @@ const PLUGINS: [Remains; 2] = [
 /// Removes the data path of each plugin that this node has run. Returns a sentence for each, and the failures.
 pub(super) fn remove(host: &dyn Host) -> (Vec<String>, Vec<String>) {
     let (mut sentences, mut failures) = (Vec::new(), Vec::new());
-    for plugin in &PLUGINS {
-        match plugin.remove(host) {
+    let outcomes = PLUGINS.iter().map(|plugin| (plugin.title, plugin.remove(host)));
+    for (title, outcome) in outcomes.chain([("Flannel", flannel::remove(host))]) {
+        match outcome {
             Ok(sentence) => sentences.extend(sentence),
-            Err(error) => failures.push(format!("{}: {}", plugin.title, Diagnostic::of(&error).one_line())),
+            Err(error) => failures.push(format!("{title}: {}", Diagnostic::of(&error).one_line())),
         }
     }
     (sentences, failures)
