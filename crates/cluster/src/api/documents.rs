@@ -121,7 +121,9 @@ fn utf8_fault(bytes: &[u8]) -> &'static str {
     let trailing = bytes.iter().skip(1).take(length - 1).take_while(|byte| *byte & 0xc0 == 0x80).count();
     match bytes {
         _ if trailing < length - 1 => "invalid trailing UTF-8 octet",
-        [0xc0 | 0xc1, ..] | [0xe0, ..=0x9f, ..] | [0xf0, ..=0x8f, ..] => "invalid length of a UTF-8 sequence",
+        [0xc0 | 0xc1, ..] | [0xe0, 0..=0x9f, ..] | [0xf0, 0..=0x8f, ..] => {
+            "invalid length of a UTF-8 sequence"
+        }
         _ => "invalid Unicode character",
     }
 }
