@@ -29,7 +29,7 @@ pub struct Command {
     example: &'static str,
     /// How long a campaign takes on two processors; empty if no time was recorded.
     pub time: &'static str,
-    /// The heading of the campaign's section in `docs/results.md`; empty if no result is recorded.
+    /// The heading of the campaign's section in `docs/results.md`; empty if it has none.
     pub results: &'static str,
     action: Action,
 }

@@ -7,14 +7,13 @@ use crate::error::Error;
 pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("bench", bench::FLAGS, bench::run)
         .about("times, memory and size beside kubeadm")
-        .time("20 to 40 min")
         .results("Benchmarks")
+        .time("20 to 40 min")
         .takes("[size | start-up | migrate | images | token | expiration | certs | certs-ecdsa | init | early-join | join | control-plane-join]...")
         .example("size start-up init --pairs 3"),
     Command::campaign("releases", test::releases::FLAGS, test::releases::run)
         .about("Kubewright as each kubeadm release, beside that release, with clusters of each")
         .time("70 min")
-        .results("Releases of kubeadm")
         .takes("[VERSION]...")
         .example("v1.36"),
     Command::campaign("upgrades", upgrades::FLAGS, upgrades::run)
@@ -25,114 +24,95 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("upgrade-faults", upgrade_faults::FLAGS, upgrade_faults::run)
         .about("upgrades that fail, and upgrades killed at every recorded change")
         .time("15 min with `--every 30`")
-        .results("Upgrades")
         .example("--every 30"),
     Command::campaign("together", together::FLAGS, together::run)
         .about("features after and in the middle of each other, on clusters that kubeadm made and people edited")
-        .results("Features together")
         .takes("[SCENARIO]...")
         .example("keys"),
     Command::campaign("years", years::FLAGS, years::run)
         .about("clusters live through random operations, edits and faults, and a model checks them after each step")
         .time("at most 40 min for each cluster")
-        .results("Features together")
         .takes("[external | old | single | two | three]...")
         .example("single --replay snapshot:a,encrypt,restore:a"),
     Command::campaign("joins", joins::FLAGS, joins::run)
         .about("four control-plane nodes join at once, 20 times, and one of them is killed")
         .time("35 min")
-        .results("High availability")
         .example("--rounds 5"),
     Command::campaign("endpoints", endpoints::FLAGS, endpoints::run)
         .about("one control-plane node becomes three while a client writes; then each loses power, or hangs; with both kinds of endpoint")
+        .results("High availability")
         .takes("[proxy | virtual]...")
-        .time("30 min")
-        .results("High availability"),
+        .time("30 min"),
     Command::campaign("proxy-zones", proxy_zones::FLAGS, proxy_zones::run)
         .about("the proxy prefers its zone and leaves a failed API server; what the checks of 1000 proxies cost")
-        .time("4 min")
-        .results("Large clusters"),
+        .time("4 min"),
     Command::campaign("rotate-ca", rotate_ca::FLAGS, rotate_ca::run)
         .about("all CAs and the service account key are replaced while clients ask; rotations are aborted, and killed at every change")
         .time("20 min for `rotation`")
-        .results("Certificates")
         .takes("[rotation | aborts | kills]...")
         .example("kills --control-planes 1"),
     Command::campaign("storm", storm::FLAGS, storm::run)
         .about("1000 simulated nodes join at once, beside kubeadm's sequence; `join`, `status` and others with up to 3000 nodes")
-        .time("50 min")
         .results("Large clusters")
+        .time("50 min")
         .takes("[defaults | tuned | sizes]...")
         .example("tuned --nodes 300 --rounds 1"),
     Command::campaign("kill", kill_campaign::FLAGS, kill_campaign::run)
         .about("a killed command resumes, or is undone")
         .time("`init` 60 min, `join` 5 min")
-        .results("Interruptions")
         .takes("[init | join | control-plane-join | renew]")
         .example("join --every 10"),
     Command::campaign("fuzz", fuzz::FLAGS, fuzz::run)
         .about("inputs that a reader of configurations, kubeconfigs, certificates, ... does not survive")
         .time("10 min for each of ten readers")
-        .results("Fuzzing")
         .takes("[configuration | corefile | der | discovery | documents | kubeconfig | patches | pem | snapshot | token]...")
         .example("pem --seconds 60"),
     Command::campaign("etcd", etcd::FLAGS, etcd::run)
         .about("killed restores resume; snapshots beside `etcdctl`")
-        .results("Backups")
         .takes("[pace | kills]...")
         .example("kills --every 10"),
     Command::campaign("cluster-three-hosts", cluster_file::three_hosts::FLAGS, cluster_file::three_hosts::run)
         .about("three addresses and a bundle become a highly available cluster; then each host loses power")
-        .time("6 min")
-        .results("Clusters from one file"),
+        .time("6 min"),
     Command::campaign("cluster-changes", cluster_file::changes::FLAGS, cluster_file::changes::run)
         .about("every field of the file changes while its cluster runs")
-        .time("15 min")
-        .results("Clusters from one file"),
+        .time("15 min"),
     Command::campaign("cluster-kills", cluster_file::kills::FLAGS, cluster_file::kills::run)
         .about("`cluster apply` is killed at each question that it asks a host, and loses connections")
-        .time("20 min")
-        .results("Interruptions")
-        ,
+        .time("20 min"),
     Command::campaign("cluster-neighbours", cluster_file::neighbours::FLAGS, cluster_file::neighbours::run)
         .about("commands for one cluster leave another one alone that shares its provider, network and keys")
-        .time("6 min")
-        ,
+        .time("6 min"),
     Command::campaign("cluster-upgrade", cluster_file::upgrade::FLAGS, cluster_file::upgrade::run)
         .about("`cluster apply` upgrades over several minor versions while a client writes")
         .time("30 min")
-        .results("Upgrades")
         .example("--releases v1.36.8,v1.37.3"),
     Command::campaign("zones", zones::FLAGS, zones::run)
         .about("each of three zones is cut off while a client writes")
+        .results("Zones")
         .time("15 min")
-        .results("High availability").example("--walk"),
+        .example("--walk"),
     Command::campaign("thin-hosts", thin_hosts::FLAGS, thin_hosts::run)
         .about("`cluster plan` on a hundred hosts with only an SSH server, some of them hostile")
         .time("2 min")
-        .results("Clusters from one file")
         .example("--hosts 20"),
     Command::campaign("conformance", conformance::FLAGS, conformance::run)
         .about("the same upstream conformance tests pass on clusters of Kubewright and kubeadm")
-        .time("20 min; 10 more to compile the tests the first time")
         .results("Conformance")
+        .time("20 min; 10 more to compile the tests the first time")
         .example("--mode full"),
     Command::campaign("diagnoses", diagnoses::FLAGS, diagnoses::run)
         .about("`kubewright doctor` names faults that were made on clusters, its advice repairs them, and it finds none on healthy ones")
         .time("90 min")
-        .results("Diagnoses and errors")
         .takes("[single/ | pair/ | healthy/ | WORDS OF A NAME]...")
         .example("single/ --keep"),
     Command::campaign("downloads", downloads::FLAGS, downloads::run)
         .about("the README's lines, a bundle and `dev up` work with servers that play the official ones")
-        .time("12 min")
-        .results("Installation"),
+        .time("12 min"),
     Command::campaign("offline", offline::FLAGS, offline::run)
-        .about("plain Debian becomes a node from a bundle without a network, and is restored")
-        .results("Installation"),
+        .about("plain Debian becomes a node from a bundle without a network, and is restored"),
     Command::campaign("installation", installation::FLAGS, installation::run)
         .about("packages make plain Debian and a machine with `rpm` a cluster, and are removed")
-        .results("Installation")
         .takes("[debian-12 | debian-11 | rpm]...")
         .example("debian-12"),
     Command::campaign("families", families::FLAGS, families::run)
@@ -143,17 +123,14 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("machines that have a container runtime already become nodes that use it")
         .takes("[containerd | image | docker | second | cri-o | cri-dockerd]...")
         .example("containerd docker")
-        .time("15 min")
-        .results("Installation"),
+        .time("15 min"),
     Command::campaign("power-cuts", power_cuts::FLAGS, power_cuts::run)
         .about("manifests and records survive power loss")
         .time("1 min")
-        .results("Interruptions")
         .example("--cuts 10"),
     Command::campaign("whole-machines", whole_machines::FLAGS, whole_machines::run)
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
         .time("7 min for `short`, 90 min for `life`")
-        .results("Whole machines")
         .takes("[short | node | life | packages | certificates | selinux | guarded | patches | limits | conformance | arm64 | dev-up]...")
         .example("node --suite trixie"),
     Command::campaign("machines-check", machines_check::FLAGS, machines_check::run)
@@ -161,14 +138,12 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("--virtual trixie"),
     Command::campaign("machines", machines_campaign::FLAGS, machines_campaign::run)
         .about("a killed `up` leaves nothing behind after `down`")
-        .results("Interruptions")
         .example("--kills 4"),
     Command::campaign("emulated", emulated::FLAGS, emulated::run)
         .about("unit tests pass on an emulated 32-bit processor"),
     Command::campaign("windows", windows::FLAGS, windows::run)
         .about("under Wine, the program for Windows prepares a machine, joins a real cluster, is upgraded, and is killed at every change")
         .takes("[build | units | life | kills | reference | flags | releases]...")
-        .results("Windows")
         .example("kills --command join"),
     Command::campaign("mac", mac::FLAGS, mac::run)
         .about("the program for Macs passes the type check and clippy; it is neither linked nor run"),

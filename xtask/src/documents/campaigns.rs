@@ -21,7 +21,7 @@ fn table(campaigns: &[Command]) -> String {
     for campaign in campaigns {
         let results = match campaign.results_link() {
             Some(link) => format!("[{}](../{link})", campaign.results),
-            None => "terminal".to_owned(),
+            None => format!("`tests/results/{}.toml`", campaign.name),
         };
         let _ =
             writeln!(text, "| `{}` | {} | {} | {results} |", campaign.name, campaign.about, campaign.time);
@@ -40,7 +40,7 @@ mod tests {
         let campaign = |name| Command::campaign(name, &[], |_| Ok(ExitCode::SUCCESS)).about("it works");
         let rows = table(&[campaign("a").time("5 min").results("High availability"), campaign("c")]);
         let expected = "| `a` | it works | 5 min | [High availability](../results.md#high-availability) |\n\
-                        | `c` | it works |  | terminal |\n";
+                        | `c` | it works |  | `tests/results/c.toml` |\n";
         assert!(rows.ends_with(expected), "{rows}");
     }
 }

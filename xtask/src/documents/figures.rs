@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use super::blocks::{Block, update};
-use super::records::{Part, Record};
-use super::{Generated, claims, in_tree, read, write};
+use super::records::Record;
+use super::{Generated, in_tree, read, systems, verdicts, write};
 use crate::commands::campaigns::CAMPAIGNS;
 use crate::error::Error;
 
@@ -23,12 +23,16 @@ const HEADLINES: [[&str; 4]; 5] = [
     ["bench", "peak memory, `init` (MiB)", "peak memory of `init`", "MiB"],
 ];
 
-/// Both pages. The text around their generated blocks is written by hand.
-pub fn generate() -> Result<[Generated; 2], Error> {
-    Ok([page("docs/results.md", results()?)?, page("README.md", [("figures", headlines()?)].into())?])
+/// The pages that show verdicts. The text around their generated blocks is written by hand.
+pub fn generate() -> Result<[Generated; 3], Error> {
+    Ok([
+        page("docs/results.md", results()?)?,
+        page("README.md", [("figures", headlines()?)].into())?,
+        page("docs/reference/supported-systems.md", [("tested", systems::render()?)].into())?,
+    ])
 }
 
-/// Writes both pages, after a verdict has changed.
+/// Writes these pages, after a verdict has changed.
 pub fn publish() -> Result<(), Error> {
     generate()?.iter().try_for_each(|page| write(&in_tree(&page.path), &page.text))
 }
@@ -39,38 +43,28 @@ fn page(path: &str, blocks: BTreeMap<&str, String>) -> Result<Generated, Error> 
     Ok(Generated { path: path.to_owned(), text })
 }
 
-/// The table of verdicts, and the figures of each section.
+/// The tables of verdicts, and the figures of each campaign that has a section.
 fn results() -> Result<BTreeMap<&'static str, String>, Error> {
-    let mut verdicts =
-        "| campaign | arguments | verdict | commit | time |\n|---|---|---|---|---|\n".to_owned();
-    let (mut blocks, mut unknown) = (BTreeMap::<_, String>::new(), 0);
-    for campaign in CAMPAIGNS {
-        let (name, record) = (campaign.name, Record::of(campaign.name)?);
-        unknown += usize::from(record.parts.is_empty());
-        for part @ Part { arguments, commit, seconds, .. } in &record.parts {
-            let (verdict, minutes) = (part.verdict(), seconds.div_ceil(60));
-            let _ = writeln!(
-                verdicts,
-                "| [{name}](../tests/results/{name}.toml) | {arguments} | {verdict} | {commit} | {minutes} min |"
-            );
-        }
-        let figures = record.figures();
-        if !campaign.results.is_empty() && !figures.is_empty() {
-            let figures = format!("\n{}", figures.trim()).replace("\n#", "\n####");
-            let _ =
-                writeln!(blocks.entry(campaign.results).or_default(), "\n### Campaign `{name}`\n{figures}");
-        }
+    let mut blocks = BTreeMap::from([("verdicts", verdicts::render()?)]);
+    for campaign in CAMPAIGNS.iter().filter(|it| !it.results.is_empty()) {
+        let reports: Vec<String> = Record::of(campaign.name)?.reports().map(shortened).collect();
+        let text =
+            if reports.is_empty() { "The latest run has no figures.".into() } else { reports.join("\n\n") };
+        blocks.insert(campaign.results, text);
     }
-    let _ = write!(verdicts, "\nCampaigns without a recorded verdict: {unknown} of {}.", CAMPAIGNS.len());
-    blocks.insert("verdicts", verdicts);
-    blocks.insert("claims", claims::render()?);
     Ok(blocks)
+}
+
+/// The first section of a report, without its heading and its lists.
+fn shortened(report: &str) -> String {
+    let paragraphs = report.trim().split("\n\n").skip(1).take_while(|it| !it.starts_with('#'));
+    paragraphs.filter(|it| !it.starts_with("- ")).collect::<Vec<_>>().join("\n\n")
 }
 
 fn headlines() -> Result<String, Error> {
     let mut text = "| | kubeadm | Kubewright |\n|---|---|---|\n".to_owned();
     for [campaign, row, name, unit] in HEADLINES {
-        let figures = Record::of(campaign)?.figures();
+        let figures: String = Record::of(campaign)?.reports().collect();
         let show = |column| {
             number(&figures, row, column).map_or("not measured".to_owned(), |it| format!("{it:.1} {unit}"))
         };

@@ -4,7 +4,6 @@
 mod addresses;
 mod blocks;
 mod campaigns;
-mod claims;
 pub mod figures;
 #[cfg(test)]
 mod links;
@@ -13,6 +12,8 @@ pub mod records;
 pub mod reference;
 pub mod results;
 mod sbom;
+mod systems;
+mod verdicts;
 
 use std::fs;
 use std::io;

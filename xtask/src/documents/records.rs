@@ -14,9 +14,7 @@ pub const MISSED: &str = "**missed**";
 #[derive(Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Record {
-    /// Figures whose commit is unknown, in Markdown. They go when the campaign has passed whole.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub unattributed: String,
+    /// The latest comes last.
     #[serde(rename = "part")]
     pub parts: Vec<Part>,
 }
@@ -33,6 +31,9 @@ pub struct Part {
     /// The digest of the tested build.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub sha256: String,
+    /// The commit of the checkout.
+    #[serde(default)]
+    pub harness: String,
     pub machine: String,
     /// Whether it has run to its end, so that its figures are valid.
     pub passed: bool,
@@ -47,16 +48,6 @@ impl Part {
     pub fn has_passed(&self) -> bool {
         self.passed && !self.figures.contains(MISSED)
     }
-
-    /// Its verdict, in Markdown.
-    pub fn verdict(&self) -> &'static str {
-        match self {
-            Self { passed: false, .. } => "**failed**",
-            _ if !self.has_passed() => "**missed a target**",
-            Self { sample: true, .. } => "a sample passed",
-            _ => "passed",
-        }
-    }
 }
 
 impl Record {
@@ -70,17 +61,11 @@ impl Record {
         write_toml(&path(campaign), self)
     }
 
-    /// The figures to publish. Samples are too small for that, and a failed run has none.
-    pub fn figures(&self) -> String {
-        if !self.unattributed.is_empty() {
-            return self.unattributed.clone();
-        }
-        self.parts
-            .iter()
-            .filter(|it| it.passed && !it.sample)
-            .map(|it| it.figures.trim())
-            .collect::<Vec<_>>()
-            .join("\n\n")
+    /// The reports to publish: those of the whole parts, or of the samples if one has run since. A failed run has none.
+    pub fn reports(&self) -> impl Iterator<Item = &str> {
+        let is_sample = self.parts.last().is_some_and(|it| it.sample);
+        let parts = self.parts.iter().filter(move |it| it.passed && it.sample == is_sample);
+        parts.filter_map(|it| it.figures.strip_prefix("# "))
     }
 }
 
@@ -94,9 +79,12 @@ mod tests {
 
     #[test]
     fn a_failed_run_publishes_nothing_and_a_missed_target_has_not_passed() {
-        let part = |passed, figures: &str| Part { passed, figures: figures.into(), ..Part::default() };
-        let record = Record { parts: vec![part(false, "1 s"), part(true, MISSED)], ..Record::default() };
-        assert_eq!(record.figures(), MISSED);
+        let part =
+            |passed, figures: &str| Part { passed, figures: format!("# {figures}"), ..Part::default() };
+        let mut record = Record { parts: vec![part(false, "1 s"), part(true, MISSED)] };
+        assert_eq!(record.reports().collect::<String>(), MISSED);
         assert!(!record.parts.iter().any(Part::has_passed));
+        record.parts.push(Part { sample: true, ..part(true, "newer") });
+        assert_eq!(record.reports().collect::<String>(), "newer");
     }
 }

@@ -34,16 +34,17 @@ pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST, PART, PROGR
     .example("--short");
 
 fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let names = &arguments.words;
-    if let Some(name) = names.iter().find(|name| CAMPAIGNS.iter().all(|it| it.name != *name)) {
-        return Err(Error::UnknownCampaign { name: name.clone() });
-    }
     let (mut plans, progress, mut failed) = (Plan::read()?, Progress::begin(), Vec::new());
-    for campaign in CAMPAIGNS.iter().filter(|it| names.is_empty() || names.iter().any(|name| name == it.name))
-    {
+    for campaign in arguments.parts(CAMPAIGNS, |it| it.name)? {
         let plan = plans.remove(campaign.name).unwrap_or_default();
+        if plan.only_if_named && arguments.words.is_empty() {
+            continue;
+        }
         let (sources, record) = (plan.sources(campaign.name), Record::of(campaign.name)?);
-        let is_current = |part: &Part| git(&["diff", "--quiet", &part.commit], &sources).is_ok();
+        let is_current = |part: &Part| {
+            build::is_same_program(&[&part.commit])
+                && git(&["diff", "--quiet", &part.harness], &sources).is_ok()
+        };
         let is_chosen = |part: &String| part.starts_with(arguments.text(PART.name).unwrap_or_default());
         for part in due(&plan, arguments.has(SHORT.name), &record, is_current).into_iter().filter(is_chosen) {
             let line = format!("{} {part}", campaign.name);
@@ -54,7 +55,7 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             let changes = git(&["status", "--porcelain"], &sources)?;
             expect(
                 "the sources are committed, so that a result can name them",
-                changes.is_empty(),
+                changes.is_empty() && build::is_same_program(&["HEAD"]),
                 &changes,
             )?;
             let program = program_for(campaign, &arguments, plan.needs_failpoints(&part))?;
@@ -65,13 +66,18 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             if arguments.has(SHORT.name) && part.seconds > plan.minutes * 60 {
                 progress.tell(&format!("{line}: took longer than its minutes in tests/campaigns.toml"));
             }
-            failed.extend((!part.has_passed()).then_some(line));
             // Another part may have ended meanwhile, in another process.
             let mut record = Record::of(campaign.name)?;
             add(&mut record, part, &plan);
             record.store(campaign.name)?;
             figures::publish()?;
         }
+        // A part that has missed a target is not repeated, but fails every run.
+        let parts = Record::of(campaign.name)?
+            .parts
+            .into_iter()
+            .filter(|it| !it.has_passed() && !arguments.has(LIST.name));
+        failed.extend(parts.map(|it| format!("{} {}", campaign.name, it.arguments)));
     }
     failed.iter().for_each(|line| println!("failed: {line}"));
     Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -88,40 +94,37 @@ fn program_for(
     campaign.accepts(&format!("{} FILE", PROGRAM.name)).then(build).transpose()
 }
 
-/// Whether the latest run of each part of a campaign has passed. Samples do not count.
+/// Whether the latest run of each part of a campaign has passed. A sample counts only against that.
 pub fn has_passed_whole(campaign: &str) -> Result<bool, Error> {
     let plan = Plan::read()?.remove(campaign).unwrap_or_default();
-    Ok(due(&plan, false, &Record::of(campaign)?, |_| true).is_empty())
+    let record = Record::of(campaign)?;
+    Ok(record.parts.iter().all(Part::has_passed) && due(&plan, false, &record, |_| true).is_empty())
 }
 
-/// Records how a part has ended. A campaign that has passed whole replaces its earlier samples and figures.
+/// Records how a part has ended. A campaign that has passed whole replaces its earlier samples.
 fn add(record: &mut Record, part: Part, plan: &Plan) {
     let (planned, is_sample) = ([plan.parts(false), plan.parts(true)].concat(), part.sample);
     record.parts.retain(|it| it.arguments != part.arguments && planned.contains(&it.arguments));
     record.parts.push(part);
     if due(plan, false, record, |_| true).is_empty() {
-        record.unattributed.clear();
         record.parts.retain(|it| is_sample || !it.sample);
     }
 }
 
-/// The parts that have not passed. A campaign that has passed whole needs no sample.
+/// The parts that have not run to their end. A campaign that has passed whole needs no sample.
 fn due(plan: &Plan, is_short: bool, record: &Record, is_current: impl Fn(&Part) -> bool) -> Vec<String> {
-    let has_passed = |part: &String| {
-        record.parts.iter().any(|it| it.has_passed() && it.arguments == *part && is_current(it))
-    };
+    let has_passed =
+        |part: &String| record.parts.iter().any(|it| it.passed && it.arguments == *part && is_current(it));
     let is_whole = plan.parts(false).iter().all(has_passed);
     plan.parts(is_short).into_iter().filter(|part| !is_whole && !has_passed(part)).collect()
 }
 
 /// Runs a part in a process of its own, which cannot take the others down.
 fn run_part(campaign: &Command, arguments: String, program: Option<&Path>) -> Result<Part, Error> {
+    let harness = git(&["log", "-1", "--format=%h"], &[])?.trim().to_owned();
     let BuildIdentity { commit, sha256 } = match program {
         Some(program) => BuildIdentity::of(program)?,
-        None => BuildIdentity {
-            commit: git(&["log", "-1", "--format=%h"], &[])?.trim().into(),
-            sha256: String::new(),
-        },
+        None => BuildIdentity { commit: harness.clone(), sha256: String::new() },
     };
     let failed = |source| Error::Build { command: format!("cargo xtask campaign {}", campaign.name), source };
     let xtask = std::env::current_exe().map_err(failed)?;
@@ -155,6 +158,7 @@ fn run_part(campaign: &Command, arguments: String, program: Option<&Path>) -> Re
         sample: false,
         commit,
         sha256,
+        harness,
         machine: origin::machine(),
         passed,
         seconds,
@@ -179,7 +183,7 @@ mod tests {
                 passed,
                 ..Part::default()
             };
-            let record = Record { parts: ended.iter().map(part).collect(), ..Record::default() };
+            let record = Record { parts: ended.iter().map(part).collect() };
             assert_eq!(due(&plan, is_short, &record, |_| false), plan.parts(is_short));
             due(&plan, is_short, &record, |_| true).concat()
         };

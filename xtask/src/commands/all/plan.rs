@@ -7,13 +7,12 @@ use serde::Deserialize;
 use crate::documents::{in_tree, read_toml};
 use crate::error::Error;
 
-/// What every result depends on.
-const COMMON: [&str; 6] =
-    ["crates", "xtask/src/fixture", "Cargo.toml", "Cargo.lock", ".cargo", "rust-toolchain.toml"];
+/// The part of the harness that every result depends on.
+const FIXTURE: &str = "xtask/src/fixture";
 
 /// The row of a campaign. A part is a line of arguments.
 #[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Plan {
     /// By default, one part without arguments.
     parts: Option<Vec<String>>,
@@ -21,6 +20,8 @@ pub struct Plan {
     short: Option<Vec<String>>,
     /// The share of `--short` that the sample may take on two processors, without compiling.
     pub minutes: u64,
+    /// Whether it takes so long that `all` runs it only if it is named.
+    pub only_if_named: bool,
     /// Its module in `xtask/src/commands`, unless that has its name.
     module: Option<String>,
     /// The beginnings of the parts that need a build with failpoints. An empty one stands for all parts.
@@ -46,14 +47,14 @@ impl Plan {
         self.failpoints.iter().any(|beginning| part.starts_with(beginning))
     }
 
-    /// The paths whose change outdates a result.
+    /// The paths of the harness whose change outdates a result.
     pub fn sources(&self, campaign: &str) -> Vec<String> {
         let module = format!(
             "xtask/src/commands/{}",
             self.module.clone().unwrap_or_else(|| campaign.replace('-', "_"))
         );
         let module = if in_tree(&module).is_dir() { module } else { module + ".rs" };
-        [&COMMON.map(str::to_owned)[..], &self.reads, &[module]].concat()
+        [&self.reads[..], &[FIXTURE.into(), module]].concat()
     }
 }
 

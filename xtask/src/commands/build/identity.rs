@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::commands::answer;
+use crate::documents::in_tree;
 use crate::error::Error;
 
 /// The commit that a build reports of itself, and the digest of its file.
@@ -17,6 +18,8 @@ pub struct BuildIdentity {
     pub sha256: String,
 }
 
+/// What the program is built from.
+const SOURCES: [&str; 5] = ["crates", "Cargo.toml", "Cargo.lock", ".cargo", "rust-toolchain.toml"];
 const DIRTY: &str = "-dirty";
 const UNKNOWN: &str = "unknown";
 
@@ -32,9 +35,26 @@ impl BuildIdentity {
 
     /// Whether both builds are known to have the same sources.
     pub fn has_sources_of(&self, other: &Self) -> bool {
-        self == other
-            || (self.commit == other.commit && self.commit != UNKNOWN && !self.commit.ends_with(DIRTY))
+        let commits = [self.commit.as_str(), &other.commit];
+        let are_known = commits.iter().all(|commit| *commit != UNKNOWN && !commit.ends_with(DIRTY));
+        self == other || (are_known && (self.commit == other.commit || is_same_program(&commits)))
     }
+}
+
+/// Whether two commits, or one and the checkout, have the same sources of the program.
+pub fn is_same_program(commits: &[&str]) -> bool {
+    let mut git = Command::new("git");
+    git.current_dir(in_tree(".")).args(["diff", "--quiet"]).args(commits).arg("--").args(SOURCES);
+    git.output().is_ok_and(|output| output.status.success())
+}
+
+/// Whether a build has the feature `failpoints`: only then does it refuse a malformed point.
+pub fn has_failpoints(program: &Path) -> bool {
+    let output = Command::new(program)
+        .arg("version")
+        .envs([("KUBEWRIGHT_TRACE", "/dev/null"), ("KUBEWRIGHT_KILL", "nowhere")])
+        .output();
+    output.is_ok_and(|output| !output.status.success())
 }
 
 fn commit_in(version: &str) -> String {

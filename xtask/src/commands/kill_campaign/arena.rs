@@ -31,7 +31,7 @@ pub enum Operation {
 impl Operation {
     pub const ALL: [Self; 4] = [Self::Init, Self::Join, Self::ControlPlaneJoin, Self::Renew];
 
-    /// The name for `--operation`.
+    /// The name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Init => "init",

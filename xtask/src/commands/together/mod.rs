@@ -24,7 +24,7 @@ const FROM: Flag =
 const DUE: Flag = Flag {
     name: "--due",
     value: None,
-    help: "leave out the files that have passed with the commit of the program",
+    help: "leave out the files that have passed with the sources of the program",
 };
 pub const FLAGS: &[Flag] = &[DUE, KEEP, FROM, VERBOSE, BUILD];
 
@@ -34,9 +34,15 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let features: &[&str] = if chosen.iter().any(|it| it.needs.failpoints) { &["failpoints"] } else { &[] };
     let program = build::chosen_with(&arguments, features)?;
     let build = BuildIdentity::of(&program)?;
-    let mut due = Vec::new();
+    let (mut due, mut has_passed) = (Vec::new(), true);
     for scenario in &chosen {
-        if !arguments.has(DUE.name) || !ScenarioVerdict::load(scenario)?.has_passed_with(&build) {
+        if arguments.has(DUE.name) && ScenarioVerdict::load(scenario)?.has_passed_with(&build, scenario) {
+            continue;
+        }
+        if scenario.needs.failpoints && !build::has_failpoints(&program) {
+            println!("{} cannot run: it needs a build with the feature failpoints", scenario.name);
+            has_passed = false;
+        } else {
             due.push(scenario);
         }
     }
@@ -68,7 +74,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     });
     let ends = jobs::run(jobs.collect());
     figures::publish()?;
-    let mut has_passed = !ends.contains(&false);
+    has_passed &= !ends.contains(&false);
     for scenario in &chosen {
         let verdict = ScenarioVerdict::load(scenario)?;
         let [passed, failed, not_run] = ClaimOutcome::ALL.map(|outcome| verdict.count(outcome));

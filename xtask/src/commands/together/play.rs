@@ -31,9 +31,13 @@ impl Scenario {
         progress: &Progress,
         mut on_claim: impl FnMut(&Claim, ClaimOutcome) -> Result<(), Error>,
     ) -> Result<Fixture<'a>, Error> {
-        let Self { name, cluster, needs, claims } = self;
+        let Self { name, cluster, needs, claims, .. } = self;
         let open = if options.from == 0 { Fixture::new } else { Fixture::open };
-        let fixture = inherited.map_or_else(|| open(supplies, &format!("together-{cluster}"), needs), Ok)?;
+        let fixture = inherited.map_or_else(|| open(supplies, &format!("together-{cluster}"), needs), Ok);
+        if let (Err(_), Some(first)) = (&fixture, claims.first()) {
+            on_claim(first, ClaimOutcome::Failed)?;
+        }
+        let fixture = fixture?;
         let is_due = |step: &Step| step.line >= options.from;
         for claim in claims {
             for step in claim.steps.iter().filter(|step| is_due(step)) {

@@ -5,7 +5,7 @@ use std::path::Path;
 use sha2::{Digest, Sha256};
 
 use crate::error::Error;
-use crate::fixture::Needs;
+use crate::fixture::{Needs, PRELUDE};
 
 const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/together");
 
@@ -15,6 +15,8 @@ pub struct Scenario {
     /// The scenario whose cluster it continues, or its own name.
     pub cluster: String,
     pub needs: Needs,
+    /// A digest of the needs, and of the functions and scripts that the steps can call.
+    pub setup: String,
     pub claims: Vec<Claim>,
 }
 
@@ -37,9 +39,12 @@ impl Claim {
         let render = |Step { machine, verb, script, says, .. }: &Step| {
             format!("{machine} {verb:?} {script}\n{}\n", says.join("\n"))
         };
-        let digest = Sha256::digest(self.steps.iter().map(render).collect::<String>());
-        digest.iter().take(4).map(|byte| format!("{byte:02x}")).collect()
+        short_digest(&self.steps.iter().map(render).collect::<String>())
     }
+}
+
+fn short_digest(text: &str) -> String {
+    Sha256::digest(text).iter().take(4).map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A script on a machine.
@@ -116,7 +121,10 @@ impl Scenario {
         if claims.is_empty() || claims.iter().any(|claim| claim.steps.is_empty()) {
             return Err(malformed("no claim, or a claim without steps".into()));
         }
-        Ok(Self { name: name.into(), cluster, needs, claims })
+        let scripts: String =
+            needs.guest_scripts()?.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
+        let setup = short_digest(&format!("{needs:?}{PRELUDE}{scripts}"));
+        Ok(Self { name: name.into(), cluster, needs, setup, claims })
     }
 }
 
@@ -136,7 +144,11 @@ fn add(claims: &mut Vec<Claim>, line: usize, text: &str) -> Option<()> {
         ("" | "#", _) => {}
         ("=", text) if claims.iter().any(|claim| claim.text == text) => return None,
         ("=", text) => claims.push(Claim { text: text.into(), steps: Vec::new() }),
-        (">", text) => claims.last_mut()?.steps.last_mut()?.says.push(text.into()),
+        (">", text) => {
+            let steps =
+                claims.last_mut()?.steps.chunk_by_mut(|one, next| one.line == next.line).next_back()?;
+            steps.iter_mut().for_each(|step| step.says.push(text.into()));
+        }
         (machines, rest) => {
             let (verb, script) = match rest.trim_start().split_once(' ')? {
                 ("does", script) => (Verb::Does, script),
@@ -171,6 +183,12 @@ mod tests {
         for text in ["", "= A", "= A\ncp1 does a\n= A\ncp1 does b"] {
             assert!(Scenario::parse("name", text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn a_text_is_expected_of_each_machine_of_its_line() {
+        let scenario = Scenario::parse("name", "= A\ncp1 does a\ncp1,w1 does b\n> c").unwrap();
+        assert_eq!(Vec::from_iter(scenario.claims[0].steps.iter().map(|it| it.says.len())), [0, 1, 1]);
     }
 
     #[test]

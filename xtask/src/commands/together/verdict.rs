@@ -43,6 +43,8 @@ pub struct ClaimVerdict {
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub struct ScenarioVerdict {
+    /// See [`Scenario::setup`].
+    setup: String,
     #[serde(rename = "claim")]
     pub claims: Vec<ClaimVerdict>,
 }
@@ -50,7 +52,7 @@ pub struct ScenarioVerdict {
 impl ScenarioVerdict {
     /// The verdict of a run that has just begun.
     pub fn not_run(scenario: &Scenario) -> Self {
-        Self::default().fitted_to(scenario)
+        Self { setup: scenario.setup.clone(), claims: Vec::new() }.fitted_to(scenario)
     }
 
     /// Reads what is recorded of a scenario.
@@ -73,7 +75,7 @@ impl ScenarioVerdict {
                 .cloned()
                 .unwrap_or(not_run)
         };
-        Self { claims: scenario.claims.iter().map(verdict_of).collect() }
+        Self { setup: self.setup.clone(), claims: scenario.claims.iter().map(verdict_of).collect() }
     }
 
     /// Notes the end of a claim.
@@ -88,13 +90,14 @@ impl ScenarioVerdict {
         self.claims.iter().filter(|it| it.outcome == outcome).count()
     }
 
-    /// Whether all claims have passed in one run, with the sources of this build.
-    pub fn has_passed_with(&self, build: &BuildIdentity) -> bool {
-        self.claims.iter().all(|it| {
-            it.outcome == ClaimOutcome::Passed
-                && !it.resumed
-                && it.build.as_ref().is_some_and(|tested| tested.has_sources_of(build))
-        })
+    /// Whether all claims have passed in one run, with the sources of this build and the present setup.
+    pub fn has_passed_with(&self, build: &BuildIdentity, scenario: &Scenario) -> bool {
+        self.setup == scenario.setup
+            && self.claims.iter().all(|it| {
+                it.outcome == ClaimOutcome::Passed
+                    && !it.resumed
+                    && it.build.as_ref().is_some_and(|tested| tested.has_sources_of(build))
+            })
     }
 }
 
@@ -137,12 +140,17 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_is_due_after_a_resumed_run_and_for_another_commit() {
-        assert!(after_run(false).has_passed_with(&BuildIdentity::default()));
-        assert!(!after_run(true).has_passed_with(&BuildIdentity::default()));
+    fn a_scenario_is_due_after_a_resumed_run_and_for_another_commit_or_setup() {
+        let has_passed = |resumed, commit: &str, needs: &str| {
+            let build = BuildIdentity { commit: commit.into(), ..BuildIdentity::default() };
+            after_run(resumed)
+                .has_passed_with(&build, &Scenario::parse("name", &[needs, TEXT].concat()).unwrap())
+        };
+        assert!(has_passed(false, "", ""));
         assert!(
-            !after_run(false)
-                .has_passed_with(&BuildIdentity { commit: "other".into(), ..BuildIdentity::default() })
+            !has_passed(true, "", "")
+                && !has_passed(false, "other", "")
+                && !has_passed(false, "", "workers = 1\n")
         );
     }
 }

@@ -62,7 +62,7 @@ pub fn run(
     // Windows restarts for its feature only once, so the rounds begin after that.
     stage.reach(Prepared)?;
     let cases: Vec<&Case<'_>> = cases.iter().filter(|case| case.name.contains(word)).collect();
-    expect("--only names a command that is killed", !cases.is_empty(), word)?;
+    expect("--command names a command that is killed", !cases.is_empty(), word)?;
     for case in cases {
         let (changes, expected) = case.undisturbed(stage)?;
         let points: Vec<usize> = (from..=changes).step_by(every).collect();
