@@ -20,10 +20,10 @@ filter() {
 }
 # join_with_outage WORDS: from that step on, API servers and etcd cannot be reached for 15 seconds.
 join_with_outage() { join_until "$1"; filter 15 'tcp dport {6443, 2379} drop'; resume; wait; }
-# has_joined NODE MEMBERS: etcd has so many healthy voters and no learner, and the node has asked for at most two certificates.
-# The node is then reset, and invited again.
-has_joined() {
-    voters "$2"; [ "$(etcdctl member list | wc -l)" = "$2" ]; eventually etcdctl endpoint health --cluster; k wait --for=create "node/$1"
-    k get csr -o name >requests; [ "$(wc -l <requests)" -le 2 ]
-    ssh "$1" kubewright reset --force; k delete csr --all; k delete node "$1" --ignore-not-found; invite "$1"
+# is_clean MEMBERS: etcd has so many healthy voters and no learner, and at most two certificates were requested since the last check.
+is_clean() {
+    voters "$1"; [ "$(etcdctl member list | wc -l)" = "$1" ]; eventually etcdctl endpoint health --cluster
+    k get csr -o name >requests; [ "$(wc -l <requests)" -le 2 ]; k delete csr --all
 }
+# has_joined NODE MEMBERS: checks that, resets the node, and invites it again.
+has_joined() { k wait --for=create "node/$1"; is_clean "$2"; ssh "$1" kubewright reset --force; k delete node "$1" --ignore-not-found; invite "$1"; }

@@ -35,7 +35,15 @@ works() {
     readable kept; KUBECONFIG=/dev/null k --server "https://$(address "$HOSTNAME"):6443" --certificate-authority $PKI/ca.crt --token "$(<old.token)" auth whoami >/dev/null
     pgrep -x etcd; pgrep kube-controller; pgrep kube-scheduler; kubewright doctor -o 'jsonpath={.causes[*].code}' | not grep file-missing
 }
-eventually() { local end=$((SECONDS + 200)); until (set -e; "$@") &>attempt & wait $!; do [ $SECONDS -lt $end ] || { cat attempt; return 1; }; sleep 1; done; }
+# eventually COMMAND...: repeats it until it succeeds. In the condition of a loop, `set -e` would not apply to it.
+eventually() {
+    local end=$((SECONDS + 200))
+    while [ $SECONDS -lt $end ]; do
+        (set -e; "$@") &>attempt &
+        if wait $!; then return; fi; sleep 1
+    done
+    cat attempt; return 1
+}
 # Runs the first repair that `doctor` prints. On an overloaded machine, the components may need longer than it waits.
 follow_advice() {
     (kubewright doctor || true) >printed; cat printed
