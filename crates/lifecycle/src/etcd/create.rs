@@ -350,11 +350,16 @@ pub(crate) async fn wait_until_all_vote(client: &Client) -> Result<(), CreateErr
     loop {
         let missing = match client.members().await {
             Ok(members) => {
-                let healthy = client.healthy(&members).await.len();
-                if healthy == wanted {
+                let healthy = client.healthy(&members).await;
+                if healthy.len() == wanted {
                     return Ok(());
                 }
-                format!("{healthy} of {wanted} members are healthy")
+                // A member that has never reached the others may have no name yet.
+                let others = members.iter().filter(|member| !healthy.contains(&member.id));
+                let others: String = others
+                    .map(|member| format!(", but not the one at {}", member.peer_urls.join(",")))
+                    .collect();
+                format!("{} of {wanted} members are healthy{others}", healthy.len())
             }
             Err(e) => e.to_string(),
         };

@@ -145,8 +145,8 @@ impl Explain for CreateError {
     fn help(&self) -> Option<String> {
         match self {
             Self::NoVote { .. } => Some(
-                "read the log of a member on its host: crictl logs $(crictl ps --all --name etcd --quiet | head -1); \
-                 then run the command again"
+                "check that the hosts reach each other on the ports 2379 and 2380, and read the log of a member on its host: \
+                 crictl logs $(crictl ps --all --name etcd --quiet | head -1); then run the command again"
                     .into(),
             ),
             Self::NoHttp { url, .. } => Some(format!(
