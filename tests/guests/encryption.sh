@@ -1,7 +1,7 @@
 # Functions that look at encryption through `witness`. The prelude reads them.
 
 # prefix DIRECTORY: prints the prefix of the values there in etcd, and fails unless all have the same.
-prefix() { witness stored "/registry/$1" >prefixes; cat prefixes >&2; [ "$(wc -l <prefixes)" = 1 ] && cut -d' ' -f2 prefixes; }
+prefix() { witness stored "/registry/$1" >prefixes; cat prefixes >&2; [ "$(wc -l <prefixes)" = 1 ] && sed 's/^[0-9]* *//; s/ *$//' prefixes; }
 # all_under PATTERN: Secrets and widgets have such a prefix, and this node reads the Secrets.
 all_under() { prefix secrets | grep "$1"; prefix example.com/widgets | grep "$1"; witness read 100; }
 # begin_load SECRETS: a client writes and reads until `end_load`, which fails if it has read anything wrong.
