@@ -1,4 +1,4 @@
-//! The hardened settings, as data. `xtask/src/commands/hardened/checks.rs` says which requirement each one meets.
+//! The hardened settings, as data. `tests/guests/cis` says which requirement each one meets.
 
 use serde_json::{Value, json};
 
