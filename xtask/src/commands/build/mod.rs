@@ -18,6 +18,8 @@ use crate::arguments::Arguments;
 use crate::error::Error;
 
 const PROGRAM: &str = "kubewright";
+/// Benchmarks and campaigns use the profile of the packages, so that they measure the program that is shipped.
+const PROFILE: &str = "--profile=dist";
 
 /// The program that `--program` names, or else a new build of this repository.
 pub fn chosen(arguments: &Arguments) -> Result<PathBuf, Error> {
@@ -55,7 +57,7 @@ fn optimized(target: &Target, features: &[&str], variables: &[(String, String)])
     target.require_library()?;
     let features = features.join(",");
     let arguments =
-        ["--release", "--locked", "--package", PROGRAM, "--target", target.triple, "--features", &features];
+        [PROFILE, "--locked", "--package", PROGRAM, "--target", target.triple, "--features", &features];
     let variables: Vec<_> = variables.iter().cloned().chain(variables_of_c(target)?).collect();
     // Panic messages contain source paths. Remap them, so that they are the same on every build machine.
     let names =
