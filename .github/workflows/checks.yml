@@ -34,4 +34,6 @@ jobs:
         with:
           go-version: "1.26"
           cache: false
+      # The checkout belongs to another user, and its action trusts it only for its own step. The build asks git for the commit.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: cargo xtask test

@@ -52,4 +52,10 @@ mod tests {
         let ours: Vec<_> = commands.map(str::trim).filter(|it| it.starts_with("kubewright ")).collect();
         assert_eq!(ours, [PREPARE, INIT]);
     }
+
+    #[test]
+    fn the_workflows_run_the_same_lines() {
+        let script = read(&in_tree("scripts/try-package")).unwrap().replace("\"$network\"", "flannel");
+        assert!(script.contains(&format!("\nsudo {PREPARE}\nsudo {INIT}\n")));
+    }
 }
