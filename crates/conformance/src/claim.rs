@@ -47,7 +47,7 @@ impl Claim {
 /// Removes what a killed run has left, and returns the names of those objects. Fails if that run is still active.
 pub async fn clean_up(context: Context<'_>, client: &Client) -> Result<Vec<String>, ConformanceError> {
     let waits = |holder: &str| {
-        context.say(format!("{holder} has tested this cluster; finding out whether that goes on"))
+        context.say(format!("{holder} has tested this cluster; checking whether the tests still run"))
     };
     let lease = match LEASE.tenure(client, waits).await? {
         Tenure::Free => return Ok(Vec::new()),

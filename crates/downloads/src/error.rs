@@ -132,7 +132,7 @@ impl Explain for DownloadError {
             Self::Unreachable(e) => e.help().unwrap_or_else(|| {
                 "check the network and HTTPS_PROXY, or name a server that this machine reaches: --mirror https://MIRROR".into()
             }),
-            Self::Broken { .. } | Self::Slow { .. } => "run the same command again: it goes on where it stopped".into(),
+            Self::Broken { .. } | Self::Slow { .. } => "run the same command again: it resumes where it stopped".into(),
             Self::Status { retry_after: Some(pause), .. } if self.is_passing() => format!(
                 "the server asks for a pause of {} s; run the same command again after that, or name another server: --mirror \
                  https://MIRROR",

@@ -125,7 +125,7 @@ impl Connection {
             session.end(Silence::Ended);
             if program.digest != programs.first.digest {
                 return Err(self.unfit(
-                    "it names another processor at each login; give each machine an address of its own",
+                    "it names another architecture at each login; give each machine an address of its own",
                 ));
             }
             self.processor = processor;

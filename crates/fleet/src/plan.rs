@@ -272,7 +272,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
                 && actions.iter().any(|action| action.needs_bundle())
                 && file.bundle.for_processor(processor).is_none()
             {
-                return Err(format!("its processor is {processor}, and the file names no bundle for that; add one to the list under bundle"));
+                return Err(format!("its architecture is {processor}, and the file names no bundle for that; add one to the list under bundle"));
             }
             let becomes_node = actions.iter().any(|action| action.creates_node());
             actions.extend(view.endpoint(host, found, becomes_node)?);

@@ -29,7 +29,7 @@ impl Processor {
     /// How to get the build for this processor.
     fn help(&self, directory: &Path) -> String {
         format!(
-            "take the program out of kubewright-{VERSION}-linux-{}.tar.gz, and save it as {}",
+            "take the binary out of kubewright-{VERSION}-linux-{}.tar.gz, and save it as {}",
             self.name,
             self.path_in(directory).display()
         )
@@ -91,7 +91,7 @@ impl Programs {
             faults.push(format!("hosts need a program for Linux, and {} has none", directory.display()));
         }
         let fault = |message| Fault { place: None, message, suggestion: None };
-        let help = format!("{}; for other processors, replace amd64", PROCESSORS[0].help(directory));
+        let help = format!("{}; for other architectures, replace amd64", PROCESSORS[0].help(directory));
         Err(FleetError::Unreachable { faults: faults.into_iter().map(fault).collect(), help: Some(help) })
     }
 
@@ -112,13 +112,13 @@ impl Programs {
             return Ok((&self.first, self.processor));
         }
         let Some((processor, other)) = known else {
-            let reason = format!("its processor is {machine:?}, for which Kubewright is not built");
+            let reason = format!("its architecture is {machine:?}, for which Kubewright is not built");
             return Err(FleetError::unfit(host, &reason, None));
         };
         let (name, path) = (processor.name, processor.path_in(&self.directory));
         other.get_or_init(|| open(&path, processor)).as_ref().map(|program| (program, name)).map_err(
             |reason| {
-                let reason = format!("its processor is {name}, and {} {reason}", path.display());
+                let reason = format!("its architecture is {name}, and {} {reason}", path.display());
                 FleetError::unfit(host, &reason, Some(processor.help(&self.directory)))
             },
         )
@@ -142,7 +142,7 @@ fn open(path: &Path, processor: &Processor) -> Result<Upload, String> {
     let has =
         |text: &str| text.is_empty() || content.windows(text.len()).any(|bytes| bytes == text.as_bytes());
     if !has(MARK) || !COMMIT.is_none_or(has) {
-        return Err(format!("is not the same release as this program, Kubewright {VERSION}"));
+        return Err(format!("is not the same release as this binary, Kubewright {VERSION}"));
     }
     Ok(program)
 }

@@ -262,7 +262,7 @@ impl fmt::Display for Question {
         f.write_str(match self {
             Self::Facts => "looking at the host",
             Self::Situation => "looking for unfinished operations",
-            Self::RenewUnits => "updating the program that timers run",
+            Self::RenewUnits => "updating the binary that timers run",
             Self::Kubeconfig => "reading the administrator's kubeconfig",
             Self::Nodes => "listing the nodes of its cluster",
             Self::Lock { .. } => "locking the host",

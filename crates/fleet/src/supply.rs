@@ -46,7 +46,7 @@ impl Supplies {
     /// The bundle that an action uploads to a host.
     pub(crate) fn of(&self, action: Action, site: Site<'_>) -> Result<&Supply, FleetError> {
         let bundles = if action.needs_runtime() { &self.runtime } else { &self.kubernetes };
-        let missing = || FleetError::unfit(&site.host.name, "there is no bundle for its processor", None);
+        let missing = || FleetError::unfit(&site.host.name, "there is no bundle for its architecture", None);
         bundles.get(site.connection.processor).ok_or_else(missing)
     }
 }

@@ -58,7 +58,7 @@ pub enum HostError {
     NoServiceManager,
     /// A systemd unit would run this program as root from a path where other users could replace it.
     #[error(
-        "systemd cannot safely run {program} as root, and the program could not be copied to a safe place"
+        "systemd cannot safely run {program} as root, and the binary could not be copied to a safe place"
     )]
     UnitProgram {
         program: PathBuf,

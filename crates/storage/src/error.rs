@@ -43,7 +43,7 @@ pub enum StorageError {
         /// The bucket's region, if the request has named another one.
         region: Option<String>,
     },
-    #[error("{place} does not answer as expected: {reason}")]
+    #[error("{place} does not respond as expected: {reason}")]
     Answer { place: String, reason: String },
     #[error("cannot {action} by SFTP at {login}: {said}")]
     Sftp { login: String, action: &'static str, said: String, is_unattended: bool },

@@ -123,7 +123,7 @@ pub enum ComponentsError {
     #[error(transparent)]
     ContainerdConfig(#[from] ContainerdConfigError),
     /// An archive has no tree, or the tree of another version or processor.
-    #[error("{} is not the machine tree for this version of Kubewright and this processor", archive.display())]
+    #[error("{} is not the machine tree for this version of Kubewright and this architecture", archive.display())]
     OtherTree {
         /// The archive.
         archive: PathBuf,

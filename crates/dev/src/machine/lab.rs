@@ -40,7 +40,7 @@ fn state_dir(variable: impl Fn(&str) -> Option<PathBuf>) -> PathBuf {
 pub enum LabError {
     /// The program has not installed the hidden helpers.
     #[error(
-        "this program can't enter machines: call dev::machine::run_hidden_helper_if_asked() first in its main"
+        "this binary can't enter machines: call dev::machine::run_hidden_helper_if_asked() first in its main"
     )]
     NoHelper,
     /// Machines need root.

@@ -31,7 +31,7 @@ pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
             settings.keep
         ));
         let paths: Vec<String> = named().map(|(_, path)| json!(path.to_string_lossy()).to_string()).collect();
-        notes.push(format!("backup is only a comment, and the nodes go on by themselves. To use it, copy these files from the host: {}", paths.join(", ")));
+        notes.push(format!("backup is only a comment, and the nodes keep their schedule. To use it, copy these files from the host: {}", paths.join(", ")));
     }
     if !files.is_empty() {
         notes.push(format!(

@@ -19,13 +19,13 @@ const USUAL_INTERVAL: Duration = Duration::from_hours(6);
 const USUAL_NUMBER: u16 = 28;
 
 described! {
-    /// Copies of the cluster, away from its nodes.
+    /// Remote backups of the cluster.
     pub struct Backup {
-        /// Where the copies go: s3://BUCKET/FOLDER, sftp://USER@HOST/DIRECTORY, or exec:PROGRAM.
-        #[changes(PerHost, "Copies at the former place stay.")]
+        /// Where the backups go: s3://BUCKET/FOLDER, sftp://USER@HOST/DIRECTORY, or exec:PROGRAM.
+        #[changes(PerHost, "Backups at the former place stay.")]
         pub to: String,
         /// The file with the key that encrypts them, from `age-keygen` or `kubewright certs certificate-key`.
-        #[changes(PerHost, "A copy with the new key is sent. Earlier copies still need the former one.")]
+        #[changes(PerHost, "A backup with the new key is sent. Earlier backups still need the former one.")]
         pub key: NamedFile,
         /// For S3, a file with AWS_ACCESS_KEY_ID and the like. For SFTP, a private key.
         #[changes(PerHost)]
@@ -35,15 +35,15 @@ described! {
         #[changes(PerHost)]
         #[serde(default)]
         pub trust: Option<NamedFile>,
-        /// The time between two copies. By default, 6h.
+        /// The time between two backups. By default, 6h.
         #[changes(PerHost)]
         #[serde(default, deserialize_with = "interval")]
         pub every: Option<GoDuration>,
-        /// How many copies stay. By default, 28.
+        /// How many backups are kept. By default, 28.
         #[changes(PerHost)]
         #[serde(default)]
         pub keep: Option<u16>,
-        /// The time between two drills, which start the newest copy in a sandbox. By default, there are none.
+        /// The time between two drills, which start the newest backup in a sandbox. By default, there are none.
         #[changes(PerHost)]
         #[serde(default, deserialize_with = "interval")]
         pub drill_every: Option<GoDuration>,

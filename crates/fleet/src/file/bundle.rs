@@ -94,7 +94,7 @@ impl ClusterFile {
                 && let Some(other) = by_processor.insert(architecture, name)
             {
                 let message = format!(
-                    "bundle: {other} and {name} are both for {architecture}; name one for each processor"
+                    "bundle: {other} and {name} are both for {architecture}; name one for each architecture"
                 );
                 let fault = Fault { place: Some(path.display().to_string()), message, suggestion: None };
                 return Err(FleetError::File { path: path.into(), faults: vec![fault] });

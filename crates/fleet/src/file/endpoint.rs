@@ -51,7 +51,7 @@ described! {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub interface: Option<String>,
         /// The VRRP router ID, which no router in that network may have. By default, the last byte of the address.
-        #[changes(PerHost, "The proxies of the control-plane nodes elect a holder anew. Without the field, they keep their ID.")]
+        #[changes(PerHost, "The proxies of the control-plane nodes elect a holder again. Without the field, they keep their ID.")]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub router_id: Option<NonZeroU8>,
     }

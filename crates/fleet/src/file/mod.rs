@@ -105,14 +105,14 @@ described! {
         #[serde(default)]
         pub packages: Option<Packages>,
         /// File with Kubernetes and all images, made by `kubewright bundle create`, for hosts without Internet access. For hosts
-        /// with different processors, a list with one for each. Without it, a node whose kubelet comes from a package is upgraded
+        /// with different architectures, a list with one for each. Without it, a node whose kubelet comes from a package is upgraded
         /// by its package manager, and everything else is downloaded on this machine.
         #[changes(Rolling, "Also within one Kubernetes version: for other programs, such as containerd or runc, each node is drained; \
             other images are only loaded.")]
         #[serde(default)]
         pub bundle: Bundles,
         /// With bundle: the bundles of the intermediate minor versions, for a cluster that is several versions behind. The cluster
-        /// is upgraded to each in turn. Each version needs a bundle for each processor.
+        /// is upgraded to each in turn. Each version needs a bundle for each architecture.
         #[changes(ThisRun)]
         #[serde(default)]
         pub upgrade_through: Vec<Bundle>,
@@ -153,8 +153,8 @@ described! {
         #[changes(Rolling, "Each API server restarts once, and all Secrets are rewritten. If you delete the field, the cluster stays as it is.")]
         #[serde(default)]
         pub encryption: Option<Encryption>,
-        /// Encrypted copies of the cluster away from its nodes, for `kubewright cluster restore`.
-        #[changes(ByField, "If you delete the field, the nodes go on; `etcd snapshot unschedule` stops them.")]
+        /// Encrypted remote backups of the cluster, for `kubewright cluster restore`.
+        #[changes(ByField, "If you delete the field, the nodes keep sending backups; `etcd snapshot unschedule` stops them.")]
         #[serde(default)]
         pub backup: Option<Backup>,
         /// A file beside this one with mirrors and credentials of image registries, as `node prepare --registries` takes it. The

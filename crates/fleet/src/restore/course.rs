@@ -17,8 +17,8 @@ const HAS_QUORUM: Code = Code("etcd.has-quorum");
 const UNFINISHED: Code = Code("host.unfinished-operation");
 
 const EXTERNAL: &str = "if `kubewright etcd create` has made its hosts and they still have their members, name them in etcdHosts. Otherwise:
-  1. fetch the copy: kubewright etcd snapshot get newest copy.tar.age --to ... --key-file KEY
-  2. unpack it: age -d -i KEY copy.tar.age | tar -x. The certificates of etcd's clients are below files/
+  1. fetch the backup: kubewright etcd snapshot get newest backup.tar.age --to ... --key-file KEY
+  2. unpack it: age -d -i KEY backup.tar.age | tar -x. The certificates of etcd's clients are below files/
   3. restore etcd.db on etcd's hosts, at their former addresses: etcdutl snapshot restore --bump-revision 1000000000 --mark-compacted
   4. run this command again with --recover, which takes etcd as it is";
 
@@ -350,7 +350,7 @@ fn from_survivors(file: &ClusterFile, seen: Observation<'_>, wish: &RestoreWish)
     let no_data = || {
         refused(
             Code("etcd.no-data"),
-            "no host has data from which the cluster could go on".into(),
+            "no host has data from which the cluster could continue".into(),
             "leave out --recover",
         )
     };
@@ -403,7 +403,7 @@ fn check_unlisted(remains: &Remains) -> Result<(), FleetError> {
     Err(refused(
         HAS_QUORUM,
         reason,
-        "switch that host off, or make it reachable: it could go on as a second cluster",
+        "switch that host off, or make it reachable: it could keep running as a second cluster",
     ))
 }
 

@@ -251,7 +251,8 @@ impl Restore<'_> {
         let missing: Vec<&str> =
             report["missing"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         if !missing.is_empty() {
-            let reason = format!("the control plane needs files that the copy lacks: {}", missing.join(", "));
+            let reason =
+                format!("the control plane needs files that the backup lacks: {}", missing.join(", "));
             return Err(FleetError::unfit(
                 &host.name,
                 &reason,

@@ -15,7 +15,7 @@ use crate::{Context, Difference, Event};
 /// The cluster is newer than this program.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "the cluster has Kubernetes v{version}, and this program knows releases up to v1.{}: it would write the images and \
+    "the cluster has Kubernetes v{version}, and this binary knows releases up to v1.{}: it would write the images and \
      settings of an older release",
     Release::last().version.minor
 )]
@@ -37,7 +37,7 @@ impl Explain for NewerCluster {
     fn help(&self) -> Option<String> {
         let last = Release::last().version.minor;
         Some(format!(
-            "install a later release of Kubewright; to go on with this one, run `join` or `upgrade` on the node with --kubeadm-version 1.{last}"
+            "install a later release of Kubewright; to continue with this one, run `join` or `upgrade` on the node with --kubeadm-version 1.{last}"
         ))
     }
 

@@ -22,7 +22,7 @@ pub struct Acting {
 
 /// The requested kubeadm release is not supported.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("this program cannot act as kubeadm {asked} ({rule})")]
+#[error("this binary cannot act as kubeadm {asked} ({rule})")]
 pub struct NoSuchRelease {
     pub asked: String,
     /// Where the request came from.
@@ -215,7 +215,7 @@ mod tests {
         host.file(PIN, "latest\n");
         let refused = choose(&host, CalledAs::Kubeadm, &nothing()).unwrap_err();
         let expected =
-            "this program cannot act as kubeadm latest (the file /etc/kubewright/kubeadm-version selects it)";
+            "this binary cannot act as kubeadm latest (the file /etc/kubewright/kubeadm-version selects it)";
         assert_eq!(refused.to_string(), expected);
     }
 

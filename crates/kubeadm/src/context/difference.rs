@@ -238,7 +238,7 @@ pub enum Difference {
     /// - why: the node would not work
     RefusesWhatWindowsLacks,
     /// - kubeadm: does not compare the host with other nodes
-    /// - kubewright: warns if the host and a node have the same machine ID or product UUID, or if images for its processor are missing
+    /// - kubewright: warns if the host and a node have the same machine ID or product UUID, or if images for its architecture are missing
     /// - why: cloned machines disturb each other
     ComparesWithOtherNodes,
 

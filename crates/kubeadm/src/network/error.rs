@@ -123,11 +123,11 @@ pub enum NetworkError {
         source: FetchError,
     },
     /// The download differs from what the project has published.
-    #[error("{url} was refused: it is not the manifest that this program knows")]
+    #[error("{url} was refused: it is not the manifest that this binary knows")]
     Changed { url: String },
     /// The project publishes a Helm chart instead of a manifest, and the named version is too far from the built-in one.
     #[error(
-        "this program has the manifest of {title} {pinned}, which fits only the patch releases of that version"
+        "this binary has the manifest of {title} {pinned}, which fits only the patch releases of that version"
     )]
     Rendered { title: &'static str, pinned: &'static str },
     /// Helm or an operator manages the running plugin.

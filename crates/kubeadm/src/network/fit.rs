@@ -63,7 +63,7 @@ pub(super) fn fit(
         Some((known, Settings::Calico)) => calico(manifest, known, ranges, &mut warnings)?,
         Some((known, Settings::Cilium)) => cilium(manifest, known, ranges, &mut warnings)?,
         None => warnings.push(format!(
-            "{} is not known to this program: make sure that its manifest has the Pod range of the cluster",
+            "{} is not known to Kubewright: make sure that its manifest has the Pod range of the cluster",
             manifest.agent()?.title()
         )),
     }

@@ -246,11 +246,11 @@ pub(super) fn check(view: &View<'_>, extra: &Extra) -> Vec<Problem> {
         Extra::LaterVersion { target, program, rule } => {
             let (major, minor) = (program.major, program.minor);
             let message =
-                format!("this program sets up control planes up to v{major}.{minor}, not v{target}");
+                format!("this binary sets up control planes up to v{major}.{minor}, not v{target}");
             Some(Problem::error(message).fixed_by(match Release::newest().version.minor {
-                newest if target.minor > newest => "use a release of this program that supports that version".to_owned(),
+                newest if target.minor > newest => "use a release of Kubewright that supports that version".to_owned(),
                 _ => format!(
-                    "the program acts as kubeadm {major}.{minor} because {rule}. To set up v{target}, add --kubeadm-version {major}.{}",
+                    "Kubewright acts as kubeadm {major}.{minor} because {rule}. To set up v{target}, add --kubeadm-version {major}.{}",
                     target.minor
                 ),
             }))
@@ -440,7 +440,7 @@ mod tests {
         check((1, 37, 9), &[]);
         check(
             (1, 38, 0),
-            &["[ERROR LaterVersion]: this program sets up control planes up to v1.37, not v1.38.0"],
+            &["[ERROR LaterVersion]: this binary sets up control planes up to v1.37, not v1.38.0"],
         );
     }
 

@@ -23,7 +23,7 @@ pub(super) fn check(target: &str, program: &KubernetesVersion) -> Option<Problem
             "Kubernetes version is greater than kubeadm version. Please consider to upgrade kubeadm. Kubernetes version: \
              {wanted}. Kubeadm version: {major}.{minor}.x"
         ))
-        .fixed_by(format!("choose a version that this program supports: --kubernetes-version=stable-{major}.{minor}")),
+        .fixed_by(format!("choose a version that this binary supports: --kubernetes-version=stable-{major}.{minor}")),
     )
 }
 

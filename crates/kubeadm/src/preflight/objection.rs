@@ -59,10 +59,10 @@ impl Objection {
                 Problem::warning(format!("this machine has the same {what} as node {node}")).fixed_by(remedy)
             }
             Self::NoImage { architecture, daemon_sets } => Problem::warning(format!(
-                "these DaemonSets have no image for the processor of this machine, {architecture}: {}",
+                "these DaemonSets have no image for the architecture of this machine, {architecture}: {}",
                 daemon_sets.join(", ")
             ))
-            .fixed_by("use images for all processors, or keep the DaemonSets away with the node selector kubernetes.io/arch"),
+            .fixed_by("use images for all architectures, or keep the DaemonSets away with the node selector kubernetes.io/arch"),
             Self::AnySystem { daemon_sets } => Problem::warning(format!(
                 "these DaemonSets select no operating system, so they will also run on this Windows machine: {}",
                 daemon_sets.join(", ")

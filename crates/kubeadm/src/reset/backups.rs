@@ -33,7 +33,7 @@ impl LeavingSender {
         let afterwards = match (&situation.of_cluster, others.is_empty()) {
             (None, _) => "The cluster does not say whether another node sends them".into(),
             (Some(_), true) => "No other node sends them, so the cluster gets no more backups".into(),
-            (Some(_), false) => format!("They go on from {}", others.join(", ")),
+            (Some(_), false) => format!("They are still sent from {}", others.join(", ")),
         };
         let message = format!(
             "This node stops sending backups to {}. {afterwards}. After a join, start them again: {}",

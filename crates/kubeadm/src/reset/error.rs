@@ -36,7 +36,7 @@ pub enum ResetError {
     #[error("nothing to undo: there is no record of an init or join on this host")]
     NothingToUndo,
     /// The kubelet's directory is a symbolic link.
-    #[error("{link} is a symbolic link to {target}, which this program did not create")]
+    #[error("{link} is a symbolic link to {target}, which Kubewright did not create")]
     ForeignLink { link: PathBuf, target: PathBuf },
     /// Records cannot be removed.
     #[error("cannot delete the records of earlier runs")]

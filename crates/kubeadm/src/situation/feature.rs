@@ -121,7 +121,7 @@ impl Feature {
             Self::Renewal => Owned { timers: &[names::RENEWAL_TIMER], ..named("renewal") },
             Self::Snapshots => Owned {
                 lasting_timers: &[names::SNAPSHOT_TIMER],
-                after_reset: "it goes on when this host has a control plane again, and keeps its copy of the key. To end it: kubewright \
+                after_reset: "it resumes when this host has a control plane again, and keeps its copy of the key. To end it: kubewright \
                      etcd snapshot unschedule",
                 ..named("snapshots")
             },

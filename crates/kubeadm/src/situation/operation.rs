@@ -147,6 +147,6 @@ operations! {
     DoctorUndo          "doctor undo"                   [Go     Warn   Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Nothing;
     HardWay             "hard-way worker"               [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Exempt("its host has no control plane");
     Pivot               "alpha selfhosting pivot"       [Warn   Refuse Warn   Refuse Refuse Refuse Refuse Warn   Refuse Refuse Refuse Refuse] Planned;
-    Unpivot             "alpha selfhosting unpivot"     [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Exempt("it brings back a lost control plane, and leaves etcd alone");
+    Unpivot             "alpha selfhosting unpivot"     [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Exempt("it restores a lost control plane, and leaves etcd alone");
     SelfHostingRecover  "alpha selfhosting recover"     [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Nothing;
 }

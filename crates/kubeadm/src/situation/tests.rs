@@ -169,12 +169,12 @@ fn render() -> String {
         });
         let stops = match row.stops {
             Stops::Nothing => "no".into(),
-            Stops::Planned => "in its turn".into(),
+            Stops::Planned => "under the lock".into(),
             Stops::Exempt(reason) => format!("at once: {reason}"),
         };
         page += &line(&[&[format!("`{}`", row.command).as_str()], &rules[..], &[&stops]].concat());
     }
-    page += &head("How to go on", &["unfinished", "what to do"]);
+    page += &head("How to resume", &["unfinished", "what to do"]);
     page.extend(
         Condition::ALL.iter().zip(titles).map(|(condition, title)| line(&[title, &condition.advice()])),
     );

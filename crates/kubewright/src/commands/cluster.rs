@@ -188,7 +188,7 @@ fn connect<'f>(command: &Command<'_>, file: &'f ClusterFile) -> Result<Arrival<'
 /// Returns the builds for hosts: this program, unless it is the one for Macs, and those in its directory.
 fn programs() -> Result<Programs, Failure> {
     let running = current_exe()
-        .map_err(|source| Failure::of(&FleetError::Read { path: "this program".into(), source }))?;
+        .map_err(|source| Failure::of(&FleetError::Read { path: "this binary".into(), source }))?;
     // macOS returns the path that was run, which may be a link.
     let installed = running.canonicalize().unwrap_or(running);
     let directory = installed.parent().unwrap_or(&installed);

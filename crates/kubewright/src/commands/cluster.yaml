@@ -10,7 +10,7 @@ kubernetesVersion: v1.37.0
 
 # For hosts without Internet access: `kubewright bundle create` makes it. Without it, nodes that have packages are upgraded by them, and
 # everything else is downloaded.
-# For hosts with different processors, name one for each: [kubernetes-v1.37.0-amd64.bundle, kubernetes-v1.37.0-arm64.bundle]
+# For hosts with different architectures, name one for each: [kubernetes-v1.37.0-amd64.bundle, kubernetes-v1.37.0-arm64.bundle]
 bundle: kubernetes-v1.37.0-amd64.bundle
 
 # With a bundle, for a cluster that is several minor versions behind: the bundles of the versions between.
@@ -92,7 +92,7 @@ hardened: false
 # the cluster stays as it is.
 # encryption: true
 
-# Encrypted copies away from the nodes, for `kubewright cluster restore`. The files stand beside this one; `age-keygen` makes a key.
+# Encrypted remote backups, for `kubewright cluster restore`. The files stand beside this one; `age-keygen` makes a key.
 # backup: {to: s3://backups/prod, key: backup.key, credentials: s3.env, trust: s3-ca.crt, every: 6h, keep: 28, drillEvery: 24h}
 
 # Mirrors and credentials of image registries: `kubewright node prepare --help` shows such a file.

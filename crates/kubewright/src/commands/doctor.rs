@@ -197,12 +197,12 @@ fn run_undo(command: &Command<'_>) -> Result<(), Failure> {
     let planned = fix::to_take_back(command.context, node).map_err(|e| Failure::of(&e))?;
     if planned.is_empty() {
         let report = json!({ "result": "already-done", "changed": false });
-        command.report("There is nothing to take back.\n", report);
+        command.report("There is nothing to undo.\n", report);
         return Ok(());
     }
     wait(fix::check_roll_back(command.context))?.map_err(|e| Failure::of(&e))?;
     let plan: String = planned.iter().map(|line| format!("  - {line}\n")).collect();
-    render::print_error(&format!("The last run of `doctor --fix` can be taken back:\n{plan}"));
+    render::print_error(&format!("The last run of `doctor --fix` can be undone:\n{plan}"));
     // Ask only on a terminal: scripts that are older than this prompt do not answer it.
     if stdin().is_terminal() {
         confirm(command)?;

@@ -46,7 +46,7 @@ fn a_host_gets_the_program_for_its_processor_or_nothing_changes() {
     fs::write(stage.path(OTHER), b"\x7fELF").unwrap();
     refuses("is not a program for s390x");
     fs::write(stage.path(OTHER), [&foreign()[..64], b"kubewright-release(0.0.1)"].concat()).unwrap();
-    refuses("is not the same release as this program");
+    refuses("is not the same release as this binary");
     stage.host("w1", &[("machine", "vax")]);
     stage.refuses("a", "cluster apply --yes c.yaml", "for which Kubewright is not built");
     assert_eq!(stage.told(), [] as [&str; 0]);
@@ -70,7 +70,7 @@ fn each_host_gets_the_bundle_for_its_processor() {
     stage.refuses(
         "a",
         "cluster apply --yes c.yaml",
-        "its processor is s390x, and the file names no bundle for that",
+        "its architecture is s390x, and the file names no bundle for that",
     );
     stage.describe(&format!("{HOSTS}bundle: [own, other, ./own]\n"));
     stage.refuses("a", "cluster apply --yes c.yaml", "own and ./own are both for");
@@ -88,7 +88,7 @@ fn each_host_gets_the_bundle_for_its_processor() {
     make_bundle(&stage.path("a/own36"), "v1.36.0", architecture());
     make_bundle(&stage.path("a/other36"), "v1.36.0", "s390x");
     stage.describe(&format!("{HOSTS}bundle: [other, own]\nupgradeThrough: [own36]\n"));
-    stage.refuses("a", "cluster plan c.yaml", "no bundle of v1.36.0 for s390x, the processor of w1");
+    stage.refuses("a", "cluster plan c.yaml", "no bundle of v1.36.0 for s390x, the architecture of w1");
     stage.describe(&format!("{HOSTS}bundle: own\nupgradeThrough: [own36, other36]\n"));
     stage.refuses("a", "cluster plan c.yaml", concat!("no bundle of ", upstream::newest!(), " for s390x"));
     stage.describe(&format!("{HOSTS}bundle: [other, own]\nupgradeThrough: [own36, other36]\n"));

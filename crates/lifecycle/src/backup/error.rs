@@ -60,32 +60,32 @@ pub enum BackupError {
     #[error("{program} cannot be run as root again and again: {reason}")]
     Program { program: PathBuf, reason: String },
     #[error(
-        "etcd has no leader, or does not say which cluster it holds; its data may be old, so no copy is made"
+        "etcd has no leader, or does not say which cluster it holds; its data may be old, so no backup is made"
     )]
     NoCluster,
     #[error(
-        "this node's etcd member no longer belongs to the cluster; its keys may be old, so no copy is made"
+        "this node's etcd member no longer belongs to the cluster; its keys may be old, so no backup is made"
     )]
     NoMember,
     #[error("the cluster's keys or its version have changed while the snapshot was taken")]
     Changed,
     /// The copy stays on the node.
-    #[error("the copy could not be sent, and waits in {file}")]
+    #[error("the backup could not be sent, and waits in {file}")]
     Unsent { file: PathBuf, source: StorageError },
     #[error("{place} has accepted {name}, but does not have it as it was sent")]
     Unlisted { place: String, name: String },
     #[error(
-        "the copies in {place} are sent by another instance of this cluster: one of the two was restored from a backup"
+        "the backups in {place} are sent by another instance of this cluster: one of the two was restored from a backup"
     )]
     OtherOwner { place: String },
-    #[error("{place} has no copy {}", name.as_deref().unwrap_or("of this cluster"))]
+    #[error("{place} has no backup {}", name.as_deref().unwrap_or("of this cluster"))]
     NoCopy {
         place: String,
         name: Option<String>,
         /// Addresses near the target that do have backups.
         elsewhere: Vec<String>,
     },
-    #[error("{place} has copies of several clusters; the newest are: {}", newest.join(", "))]
+    #[error("{place} has backups of several clusters; the newest are: {}", newest.join(", "))]
     SeveralClusters { place: String, newest: Vec<String> },
 }
 
@@ -133,7 +133,7 @@ impl Explain for BackupError {
             Self::NoMember => "reset this node, and join it again".into(),
             Self::NoCluster => "see: kubewright etcd status".into(),
             Self::Changed | Self::Rescheduled => "run the command again; a timer does so by itself".into(),
-            Self::Unlisted { .. } => "no older copy was deleted; check whether the target is full or broken".into(),
+            Self::Unlisted { .. } => "no older backup was deleted; check whether the target is full or broken".into(),
             Self::OtherOwner { .. } => "if the other instance is gone for good, run `kubewright etcd snapshot send --take-over` here, or \
                  add that flag to `schedule`. If both are to live, give this one another folder"
                 .into(),
@@ -153,7 +153,7 @@ impl Explain for BackupError {
             Self::Doubt(_) => "see: kubewright doctor".into(),
             Self::NoCopy { elsewhere, .. } if !elsewhere.is_empty() => format!("there are backups in: {}", elsewhere.join(", ")),
             Self::NoCopy { .. } => "see what is there: kubewright etcd snapshot list".into(),
-            Self::SeveralClusters { .. } => "name the copy, with the folder of its cluster".into(),
+            Self::SeveralClusters { .. } => "name the backup, with the folder of its cluster".into(),
             _ => return self.inner()?.help(),
         })
     }

@@ -196,7 +196,7 @@ impl Run<'_> {
             }
             sender.take(self.policy.as_ref()).await.map(Some)
         };
-        match kept.await.inspect_err(|e| sender.warn("no copy waits on this node either", e)) {
+        match kept.await.inspect_err(|e| sender.warn("no backup waits on this node either", e)) {
             Ok(Some(copy)) => BackupError::Unsent { file: outbox.file(&copy.object.name), source },
             _ => source.into(),
         }
@@ -255,7 +255,7 @@ impl Run<'_> {
             }
             Ok::<_, BackupError>(outdated.into_iter().map(|copy| copy.object.clone()).collect())
         };
-        deleted.await.inspect_err(|e| sender.warn("older copies stay", e)).unwrap_or_default()
+        deleted.await.inspect_err(|e| sender.warn("older backups stay", e)).unwrap_or_default()
     }
 }
 

@@ -29,7 +29,7 @@ machine.txt        kernel, memory, free space
 files/             manifests and settings of this node
 logs/              the last lines of the kubelet, the container runtime and the control plane
 
-Values of environment variables, passwords, tokens and keys were left out, and so were settings that this program does not know.
+Values of environment variables, passwords, tokens and keys were left out, and so were settings that Kubewright does not know.
 Certificates, kubeconfig files, Secrets and the configuration of the container runtime, which may have passwords of registries, were
 not looked at. Please look through the files before you show them to others.
 ";

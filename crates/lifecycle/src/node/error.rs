@@ -96,9 +96,7 @@ pub enum NodeError {
     #[error(transparent)]
     Certificates(#[from] CertsError),
     /// The API server's certificate lacks names, and the CA is external.
-    #[error(
-        "the certificate of this node's API server lacks {names}, and the key of its authority is elsewhere"
-    )]
+    #[error("the certificate of this node's API server lacks {names}, and the key of its CA is elsewhere")]
     SignedElsewhere { names: String },
     /// The cluster's configuration, or the one from the cluster file, is invalid.
     #[error(transparent)]

@@ -294,10 +294,8 @@ impl Planner<'_> {
                 None => return self.plan.remarks.push("no other etcd member responds, so it is not known whether this one still belongs to them".into()),
             }
         }
-        let obstacle = Obstacle::Refused {
-            reason: "this node is no longer a member of etcd".into(),
-            help: REJOIN.into(),
-        };
+        let obstacle =
+            Obstacle::Refused { reason: "this node is no longer an etcd member".into(), help: REJOIN.into() };
         for file in self.plan.files.extract_if(.., |file| is_manifest(file)) {
             self.plan.gaps.push(Gap { lost: file.lost, obstacle: obstacle.clone() });
         }

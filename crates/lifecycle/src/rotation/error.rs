@@ -79,7 +79,7 @@ pub enum RotationError {
     #[error("the keys that would be refused are still needed by:{}", lines(dependents))]
     StillNeeded { dependents: Vec<String> },
     #[error(
-        "clients were turned away ({counted}), so this node accepts the replaced keys again{}",
+        "clients were rejected ({counted}), so this node accepts the replaced keys again{}",
         lines(clients)
     )]
     TurnedAway {
@@ -177,7 +177,7 @@ impl Explain for RotationError {
             Self::NotSigning { .. } => format!("run there: {CONTINUE}"),
             Self::StillNeeded { .. } => format!(
                 "on worker nodes run `{CONTINUE}`; --restart-workloads restarts Deployments, DaemonSets and StatefulSets; \
-                 --accept-loss goes on without them"
+                 --accept-loss continues without them"
             ),
             Self::TurnedAway { others, .. } => {
                 let again = "give these clients a new kubeconfig or token, or restart them, and run the same command again";

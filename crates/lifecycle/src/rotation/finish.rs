@@ -95,7 +95,7 @@ async fn clear_the_way(
         context.say(format!("May lose access: {line}"));
     }
     let question = format!(
-        "If no client is turned away for {} s, the replaced keys are deleted, which cannot be undone. Continue?",
+        "If no client is rejected for {} s, the replaced keys are deleted, which cannot be undone. Continue?",
         request.trial.as_secs()
     );
     confirm(context, &Question::new(&question), request.is_agreed, answers)?;
@@ -115,7 +115,7 @@ async fn hold_trial(run: &mut Run<'_>, duration: Duration) -> Result<(), Rotatio
     let mut watch = Watch::begin(&run.client, baseline).await?;
     let own_time = if run.record.passed.contains(&name) { Duration::ZERO } else { duration };
     if !own_time.is_zero() {
-        context.say(format!("{name}: watching for {} s whether a client is turned away", own_time.as_secs()));
+        context.say(format!("{name}: watching for {} s whether a client is rejected", own_time.as_secs()));
     }
     let begin = Instant::now();
     loop {

@@ -49,7 +49,7 @@ pub(super) async fn renew(
             if !poll.pause(deadline).await {
                 context.tell(Event::warning(format!(
                     "Secret {name} has no new token yet, and others may have none. kube-controller-manager issues \
-                     them; 'kubewright doctor' tells why it does not"
+                     them; 'kubewright doctor' shows why it does not"
                 )));
                 return Ok(());
             }

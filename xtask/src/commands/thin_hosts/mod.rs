@@ -74,7 +74,7 @@ const HOSTILE: [Hostile; 6] = [
         what: "another processor",
         user: "root",
         script: "printf '#!/bin/sh\\necho aarch64\\n' >$root/usr/local/bin/uname; chmod +x $root/usr/local/bin/uname",
-        says: "its processor is arm64",
+        says: "its architecture is arm64",
     },
     Hostile {
         what: "`sudo` asks for a terminal (`requiretty`)",

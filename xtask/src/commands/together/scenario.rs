@@ -197,7 +197,7 @@ mod tests {
         let claims: Vec<_> =
             scenarios.iter().filter(|it| it.name.starts_with("quorum")).flat_map(|it| &it.claims).collect();
         let page = include_str!("../../../../docs/reference/operations.md");
-        let planned: Vec<_> = page.lines().filter(|row| row.ends_with("| in its turn |")).collect();
+        let planned: Vec<_> = page.lines().filter(|row| row.ends_with("| under the lock |")).collect();
         assert!(!planned.is_empty());
         for command in planned.iter().map(|row| row.split('|').nth(1).unwrap().trim()) {
             assert!(claims.iter().any(|claim| claim.text.contains(command)), "{command}");

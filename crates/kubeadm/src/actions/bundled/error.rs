@@ -53,7 +53,7 @@ pub enum PrepareError {
     /// The directory for programs is not in the search path.
     #[error("programs are not looked for in {directory}")]
     NotSearched { directory: PathBuf },
-    #[error("{distribution} has no package manager that this program knows")]
+    #[error("{distribution} has no package manager that Kubewright knows")]
     NoPackageManager { distribution: String },
     #[error("{version:?} is not a version of Kubernetes packages")]
     PackageVersion { version: String },

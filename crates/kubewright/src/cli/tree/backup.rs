@@ -36,13 +36,13 @@ pub const TAKE_OVER: Flag = Flag::switch(
     "Send even if another instance of this cluster has done so last, because that one is gone for good.",
 );
 const KEY_FILE: Flag =
-    Flag::text("key-file", "", "File with the key of the copies. Default: that of the schedule.");
+    Flag::text("key-file", "", "File with the key of the backups. Default: that of the schedule.");
 
 pub const SEND: Command = Command::run(
     Task::Etcd(Etcd::SnapshotSend),
     "send",
-    "Send an encrypted copy of the cluster away from this node",
-    &[TARGET, &[KEY_FILE, TAKE_OVER, Flag::switch("if-due", "Do nothing if the target has a copy that is young enough. The timer uses this.")], EVENT_OUTPUT],
+    "Send an encrypted backup of the cluster to a remote target",
+    &[TARGET, &[KEY_FILE, TAKE_OVER, Flag::switch("if-due", "Do nothing if the target has a backup that is recent enough. The timer uses this.")], EVENT_OUTPUT],
 )
 .long(
     r#"Makes one file with a snapshot of etcd, and this node's certificates, keys, manifests and mounted files, and stores it at the target.
@@ -85,17 +85,17 @@ Before it asks, the command fetches and opens the newest backup that has the key
 )
 .example("  {program} etcd snapshot delete --key-fingerprint 3f5c87fd01ab");
 
-pub const GET: Command = Command::run(Task::Etcd(Etcd::SnapshotGet), "get name [file]", "Fetch a copy from the target, and check it", &[TARGET, &[KEY_FILE], EVENT_OUTPUT])
+pub const GET: Command = Command::run(Task::Etcd(Etcd::SnapshotGet), "get name [file]", "Fetch a backup from the target, and check it", &[TARGET, &[KEY_FILE], EVENT_OUTPUT])
     .takes(Positionals::AtMost(2))
     .long(
-        r#"Fetches the copy with this name, or the newest, and decrypts all of it to check it. The file stays encrypted: 'etcd restore', 'etcd
+        r#"Fetches the backup with this name, or the newest, and decrypts all of it to check it. The file stays encrypted: 'etcd restore', 'etcd
 snapshot verify' and 'etcd snapshot decrypt' read it."#,
     )
-    .example("  {program} etcd snapshot get newest copy.tar.age");
+    .example("  {program} etcd snapshot get newest backup.tar.age");
 
 pub const DRILL: Command = Command::run(
     Task::Etcd(Etcd::Drill),
-    "drill [copy]",
+    "drill [backup]",
     "Show that the newest backup can be restored",
     &[TARGET, &[KEY_FILE, Flag::switch("if-due", "Do nothing if a node has run a drill recently enough. The timer uses this.")], EVENT_OUTPUT],
 )
@@ -133,10 +133,10 @@ The exit status is 0 if the rehearsal has passed, 1 if it has failed, and 2 if i
 pub const CLUSTER_RESTORE: Command = Command::run(
     Task::Cluster(Cluster::Restore),
     "restore file",
-    "Bring the cluster back from a backup",
+    "Restore the cluster from a backup",
     &[
         &[
-            Flag::text("copy", "", "Name of a copy at the target, or a file. Default: the newest copy."),
+            Flag::text("copy", "", "Name of a backup at the target, or a file. Default: the newest backup."),
             Flag::text("key-file", "", "File with a former key, if the backup needs it. Default: the key of the cluster file."),
             Flag::list("gone", &[], "Hosts that cannot be reached, and are switched off or destroyed."),
             Flag::switch("recover", "Keep the newer data of the surviving etcd members, and only replace what is lost."),
@@ -152,11 +152,11 @@ pub const CLUSTER_RESTORE: Command = Command::run(
 )
 .takes(Positionals::AtMost(1))
 .long(
-    r#"Fetches a copy from the target in the field 'backup', shows what will be lost, and asks. The hosts may still run, have lost their
+    r#"Fetches a backup from the target in the field 'backup', shows what will be lost, and asks. The hosts may still run, have lost their
 majority, or be empty, also at new addresses. Data that is replaced stays on its host. In the end the file is applied: empty hosts
 join, and surviving workers return as they are.
 
-If a host has newer data than the copy, you are asked whether the cluster should go on from it instead. --yes does not answer that.
+If a host has newer data than the backup, you are asked whether the cluster should continue from it instead. --yes does not answer that.
 If a run is interrupted, run it again: data that it has restored is not replaced a second time.
 
 The cluster takes over the backups if the hosts are the original's: one of its nodes has survived, or they have the addresses of its

@@ -65,7 +65,7 @@ const CREATE: Command = Command::run(
     r#"Creates a bundle. The same contents always give an identical file.
 
 What is downloaded must be signed by the Kubernetes release team, and its signatures become part of the bundle, so that 'bundle
-verify' can check them without network access. containerd, runc and the network plugins must have the SHA-256 that this program
+verify' can check them without network access. containerd, runc and the network plugins must have the SHA-256 that this binary
 knows. An interrupted download is resumed.
 
 If the download servers cannot be reached, what you get must not depend on who keeps them from you. Without --source, the command

@@ -33,7 +33,7 @@ pub const CLUSTER: Command = Command::group(
     &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, super::patch::CLUSTER_PATCH, CLUSTER_RESTORE, CLUSTER_ROTATE_CA, CLUSTER_ROTATE_KEY, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, RELAY, PATCHES],
 )
 .long(
-    r#"The file names the hosts, and what each of them is. This program copies itself to the hosts and runs there: it makes the same nodes
+    r#"The file names the hosts, and what each of them is. Kubewright copies itself to the hosts and runs there: it makes the same nodes
 as 'init' and 'join'. It needs an SSH server on each host, a user who is root or may use sudo without a password, and nothing else."#,
 )
 .offered(OURS);
@@ -76,7 +76,7 @@ const EXAMPLE: Command =
 
 const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan file", "Show what would be done on which host", &[PRINT])
     .takes(Positionals::AtMost(1))
-    .long("Connects to all hosts, and compares them with the file. Changes nothing but a copy of this program on each.")
+    .long("Connects to all hosts, and compares them with the file. Changes nothing but the Kubewright binary on each.")
     .example(
         r#"  {program} cluster plan cluster.yaml
 
@@ -89,7 +89,7 @@ const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply file",
     .takes(Positionals::AtMost(1))
     .long(
         r#"Shows what is to be done, asks, and does it: control-plane nodes one after the other, workers at once. Only differences from the
-file are changed. If a run fails or is killed, run it again: it goes on where it stopped. Only one run at a time works on a cluster.
+file are changed. If a run fails or is killed, run it again: it resumes where it stopped. Only one run at a time works on a cluster.
 
 A host that is no longer in the file stays in the cluster. To take it out, give it 'state: absent'."#,
     );
@@ -119,7 +119,7 @@ kernel, and objects in kube-system. This command shows what others have changed 
 data, keys and servers are, stay, and so do new files. To remove a new static Pod, or another new file that no component may need, name it
 with --only.
 
-On a cluster that this program has not made, begin with --accept."#,
+On a cluster that Kubewright did not create, begin with --accept."#,
 )
 .example(
     r#"  {program} cluster drift cluster.yaml

@@ -174,7 +174,7 @@ const NODES: Command = Command::run(
             Flag::choice(
                 "sequence",
                 &["kubewright", "kubeadm"],
-                "Whose requests the nodes send: those of this program's join, or those of kubeadm and the kubelet, with their waiting times.",
+                "Whose requests the nodes send: those of Kubewright's join, or those of kubeadm and the kubelet, with their waiting times.",
             ),
             YES,
         ],

@@ -67,9 +67,9 @@ const UNDO: Command = Command::run(
     &[&[KUBECONFIG_SEARCHED, YES], EVENT_OUTPUT],
 )
 .long(
-    r#"Takes back the changes of the last run of 'doctor --fix', and shows them first. Run the command again to take back the run before it.
+    r#"Undoes the changes of the last run of 'doctor --fix', and shows them first. Run the command again to undo the run before it.
 Services that were started keep running if the node works. Keys and certificates that were restored or renewed stay. Changes from
-before this machine joined its present cluster are not taken back."#,
+before this machine joined its present cluster are not undone."#,
 );
 
 const REPORT: Command =

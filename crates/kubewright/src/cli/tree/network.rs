@@ -55,7 +55,7 @@ NETWORK is one of:
   cilium                      VXLAN; in a cluster without kube-proxy, Cilium serves Services too
   cilium-without-kube-proxy   the same; with 'init --network', kube-proxy is left out
 
-Without VERSION, the version is that of this host's bundle, or else the one that is built into this program. A running network
+Without VERSION, the version is that of this host's bundle, or else the one that is built into this binary. A running network
 keeps its variant. One that Helm or an operator manages is refused. Other plugins work with their manifests as well.
 
 With --windows, Flannel uses VXLAN network 4096 at UDP port 4789 on all nodes, and Windows nodes get Flannel and kube-proxy. A

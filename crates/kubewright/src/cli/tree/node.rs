@@ -40,7 +40,7 @@ const CHECK: Command = Command::run(
                 "kubeconfig",
                 "",
                 "Administrator's kubeconfig of the cluster that this machine is to join. Also compares the machine with the \
-                 nodes there, and checks that the images of DaemonSets are for its processor.",
+                 nodes there, and checks that the images of DaemonSets are for its architecture.",
             ),
         ],
         PRINT,

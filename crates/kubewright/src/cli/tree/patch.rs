@@ -22,16 +22,16 @@ const WAYS_ON: &[Flag] = &[
         "abort",
         "Give up a patch, and uncordon this node. On a control-plane node, also stop waiting for one that is rebooting.",
     ),
-    Flag::switch("continue", "Go on with the patch that has begun. Its service does this."),
+    Flag::switch("continue", "Resume the patch that has begun. Its service does this."),
 ];
 
 pub const NODE_PATCH: Command = Command::run(Task::Node(Node::Patch), "patch [-- command...]", "Install the distribution's updates on this node, and reboot it if needed", &[ORDER, DRAIN, WAYS_ON, EVENT_OUTPUT])
     .takes(Positionals::AtLeast(0))
     .long(
         r#"Drains this node, installs the updates of apt or dnf, or runs your command instead. Kubernetes and the container runtime are held
-back. A service does the work, so it goes on if this command is killed. After a reboot, the node uncordons itself once it works.
+back. A service does the work, so it continues if this command is killed. After a reboot, the node uncordons itself once it works.
 
-A control-plane node waits for its turn, and refuses if etcd would lose its majority. A node that you have cordoned stays cordoned."#,
+A control-plane node waits for the lock, and refuses if etcd would lose its majority. A node that you have cordoned stays cordoned."#,
     )
     .example("  {program} node patch");
 

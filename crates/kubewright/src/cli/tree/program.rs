@@ -95,7 +95,7 @@ Backups             {program} etcd snapshot schedule
 Certificates        {program} certs check-expiration
 Upgrades            {program} upgrade plan
 
-Clusters usually also need things that this program does not install: storage, an ingress controller, monitoring, and a place for
+Clusters usually also need things that Kubewright does not install: storage, an ingress controller, monitoring, and a place for
 events and logs, which Kubernetes keeps only for a short time. See https://kubernetes.io/docs/concepts/cluster-administration/addons/"#,
     )
     .offered(OURS);
@@ -132,7 +132,7 @@ pub const VERSION: Command = Command::run(
         Flag::text("output", "", "Output format: yaml, json or short.")
             .shorthand('o')
             .choices(&["yaml", "json", "short"]),
-        Flag::switch("sbom", "Print the packages that the program is made of, as a CycloneDX document.")
+        Flag::switch("sbom", "Print the packages that the binary is made of, as a CycloneDX document.")
             .offered(OURS),
     ]],
 );

@@ -76,21 +76,24 @@ const FINISH_FLAGS: &[Flag] = &[
     Flag::duration(
         "trial",
         GoDuration::from_secs(600),
-        "How long the old keys are refused before they are deleted. With 0, they are deleted whoever is turned away.",
+        "How long the old keys are refused before they are deleted. 0 deletes them at once, even if clients still use them.",
     ),
     Flag::switch(
         "restart-workloads",
         "Restart the Deployments, DaemonSets and StatefulSets whose Pods were created before the new keys.",
     ),
-    Flag::switch("accept-loss", "Go on although worker nodes, Pods or tokens may still need the old keys."),
+    Flag::switch(
+        "accept-loss",
+        "Continue although worker nodes, Pods or tokens may still need the old keys.",
+    ),
 ];
 
 const FINISH: Command = Command::run(Task::Certs(Certs::RotationFinish), "finish", "Refuse the old keys, and then delete them", &[FINISH_FLAGS, &[YES], EVENT_OUTPUT]).long(
-    r#"Restarts CoreDNS and kube-proxy, and lets this control-plane node refuse the old keys for a trial. If its API server turns a
-client away, the command names the client, and the old keys are accepted again. When all control-plane nodes have passed the trial, the
+    r#"Restarts CoreDNS and kube-proxy, and lets this control-plane node refuse the old keys for a trial. If its API server rejects a
+client, the command names the client, and the old keys are accepted again. When all control-plane nodes have passed the trial, the
 old keys are deleted. That cannot be undone.
 
-Run it on all control-plane nodes at the same time, so that they go on or back together."#,
+Run it on all control-plane nodes at the same time, so that they finish or roll back together."#,
 );
 
 const ABORT: Command = Command::run(Task::Certs(Certs::RotationAbort), "abort", "Go back to the old keys", &[&[YES], EVENT_OUTPUT]).long(
@@ -107,7 +110,7 @@ pub const CLUSTER_ROTATE_CA: Command = Command::run(
 .takes(Positionals::AtLeast(1))
 .long(
     r#"Runs the commands of 'certs rotate-ca' on all hosts, in the right order. 'start', the default, does everything before 'finish': old
-certificates, kubeconfig files and tokens keep working. If a run is interrupted, or a worker node was off, 'continue' goes on."#,
+certificates, kubeconfig files and tokens keep working. If a run is interrupted, or a worker node was off, run 'continue'."#,
 )
 .example(
     r#"  {program} cluster rotate-ca cluster.yaml

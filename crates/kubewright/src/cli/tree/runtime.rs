@@ -51,6 +51,6 @@ const ROLLBACK: Command = Command::run(
     &[&[DRY_RUN, KUBECONFIG_SEARCHED], DRAIN, EVENT_OUTPUT],
 )
 .long(
-    r#"Drains the node, and puts back the files that 'node runtime upgrade' has replaced. It needs no download. It also takes back an
+    r#"Drains the node, and puts back the files that 'node runtime upgrade' has replaced. It needs no download. It also rolls back an
 upgrade that was interrupted."#,
 );

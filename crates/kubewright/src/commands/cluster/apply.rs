@@ -127,7 +127,7 @@ pub(super) fn carry_out(
         if let Err(e) = fleet.renew_units(seen) {
             let reason = host::Diagnostic::of(&e).one_line();
             command.context.tell(kubeadm::Event::warning(format!(
-                "timers still run an older release of this program: {reason}"
+                "timers still run an older release of Kubewright: {reason}"
             )));
         }
     };
@@ -274,7 +274,7 @@ fn refuse_others(path: &Path, plan: &Plan, scope: &Scope) -> Result<(), Failure>
     let others = others.into_iter().collect::<Vec<_>>().join(", ");
     let message = format!("{} has other changes that were not applied yet, for {others}", path.display());
     let help = format!(
-        "if this file is old, get the newest copy; otherwise run first: kubewright cluster apply {}",
+        "if this file is old, get the current version; otherwise run first: kubewright cluster apply {}",
         ShellWord::of(path)
     );
     Err(Failure::refused(Code("cluster.other-changes"), message, &help))

@@ -47,7 +47,7 @@ fn existing(command: &Command<'_>) -> Result<(Record, MachineProvider), Failure>
     let record = Record::read(command, &path)?.ok_or_else(missing)?;
     let provider = record.hosts()?.provider().ok_or_else(|| {
         let message =
-            format!("{} names no provider, so its machines are not made by this program", path.display());
+            format!("{} names no provider, so its machines are not made by Kubewright", path.display());
         usage(message, "change the hosts in the file, and run: kubewright cluster apply")
     })?;
     Ok((record, available(provider)?))

@@ -313,12 +313,12 @@ fn prefers_survivor(
     host: &str,
     (revision, of_copy): (u64, u64),
 ) -> Result<bool, Failure> {
-    let found = format!("{host} has newer data than the copy: revision {revision}, not {of_copy}");
+    let found = format!("{host} has newer data than the backup: revision {revision}, not {of_copy}");
     if command.invocation.flags.bool(names::YES) || command.output == Output::Json {
         return Err(Failure::refused(
             Code("etcd.not-freshest"),
             found,
-            "to go on from its data, add --recover. To discard it, add --force",
+            "to continue from its data, add --recover. To discard it, add --force",
         ));
     }
     let text = format!("{found}.\nRecover the cluster from {host}, and keep that data?");

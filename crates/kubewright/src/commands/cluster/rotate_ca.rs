@@ -91,7 +91,7 @@ fn order<'a>(
         ("status", []) => return Ok(None),
         ("finish", []) => (
             RotationOrder::Finish(finish_flags),
-            "If the trial turns no client away, the replaced keys are deleted, which cannot be undone. Continue?",
+            "If the trial rejects no client, the replaced keys are deleted, which cannot be undone. Continue?",
         ),
         ("abort", []) => (RotationOrder::Abort, "The cluster goes back to its old keys. Continue?"),
         _ => {

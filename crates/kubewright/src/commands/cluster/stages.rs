@@ -98,7 +98,7 @@ fn require_bundles(stage: &ClusterFile, seen: &FleetState) -> Result<(), Failure
         {
             let version = &stage.kubernetes_version;
             let message = format!(
-                "the file names no bundle of {version} for {processor}, the processor of {}",
+                "the file names no bundle of {version} for {processor}, the architecture of {}",
                 host.name
             );
             let help = format!(

@@ -28,7 +28,7 @@ pub(super) fn refuse_half(
         format!("the cluster has other control-plane nodes, which would stay: {}", staying.join(", "));
     let remove = |name: &&str| format!("kubewright node remove {}", ShellWord::new(name));
     let help = format!(
-        "if {} is old, get the newest copy; {ANYWAY}; if only these nodes are gone for good, remove them first: {}",
+        "if {} is old, get the current version; {ANYWAY}; if only these nodes are gone for good, remove them first: {}",
         path.display(),
         staying.iter().map(remove).collect::<Vec<_>>().join(" && ")
     );

@@ -66,7 +66,7 @@ fn named_key(command: &Command<'_>, destination: &Destination) -> Result<Option<
 
 fn no_key() -> Failure {
     usage(
-        "--to requires --key-file, because copies are always encrypted; `age-keygen` and `kubewright certs certificate-key` make keys",
+        "--to requires --key-file, because backups are always encrypted; `age-keygen` and `kubewright certs certificate-key` make keys",
     )
 }
 
@@ -114,17 +114,17 @@ pub(super) fn schedule(command: &Command<'_>) -> Result<Option<(String, Value)>,
         return Err(failed(BackupError::Flawed { name, flaw }));
     }
     let mut text = format!(
-        "{name} was read back from {} and is intact. Copies follow every {}; run the same command, with the same key, on the other \
+        "{name} was read back from {} and is intact. Backups follow every {}; run the same command, with the same key, on the other \
          control-plane nodes.\n",
         settings.place.to,
         human_duration::short(settings.every().try_into().unwrap_or_default()),
     );
     text += &format!(
-        "Keep the key away from the cluster too: without it, no copy can be opened. Its fingerprint is {key_fingerprint}.\n"
+        "Keep the key away from the cluster too: without it, no backup can be opened. Its fingerprint is {key_fingerprint}.\n"
     );
     if let Some(path) = &identity {
         text += &format!(
-            "Also keep {}. It is derived from your key, and lets `age` open the copies.\n",
+            "Also keep {}. It is derived from your key, and lets `age` open the backups.\n",
             path.display()
         );
     }
@@ -186,7 +186,7 @@ fn paths(objects: &[Object]) -> Vec<String> {
 
 pub(super) fn run_get(command: &Command<'_>) -> Result<(), Failure> {
     let (context, positionals) = (command.context, &command.invocation.positionals);
-    let name = positionals.first().ok_or_else(|| usage("name a copy, or write: newest"))?;
+    let name = positionals.first().ok_or_else(|| usage("name a backup, or write: newest"))?;
     let destination = destination(command)?;
     let named_key = named_key(command, &destination)?;
     let (object, file, revision) = wait(async {
@@ -239,8 +239,8 @@ pub(super) fn run_drill(command: &Command<'_>) -> Result<(), Failure> {
         return Ok(());
     };
     let copy =
-        drill.copy.map_or_else(|| name.cloned().unwrap_or_default(), |time| format!("the copy of {time}"));
-    let help = "do not rely on this copy. Mend the cause, and then: kubewright etcd snapshot send; kubewright etcd drill";
+        drill.copy.map_or_else(|| name.cloned().unwrap_or_default(), |time| format!("the backup of {time}"));
+    let help = "do not rely on this backup. Fix the cause, and then: kubewright etcd snapshot send; kubewright etcd drill";
     verdict::report(
         command,
         (&format!("the drill of {copy}"), help),

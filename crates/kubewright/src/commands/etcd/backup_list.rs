@@ -51,7 +51,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         let elsewhere = wait(catalog.target.other_places())?;
         let hints: String =
             elsewhere.iter().map(|place| format!("There are backups in {}.\n", table::cell(place))).collect();
-        format!("{place} has no copies.\n{hints}")
+        format!("{place} has no backups.\n{hints}")
     } else {
         let backups: String = shown.iter().map(|(folder, copy)| row_of_backup(folder, copy, now)).collect();
         let clusters: String = folders.iter().map(|folder| row_of_cluster(folder, scheduled, now)).collect();

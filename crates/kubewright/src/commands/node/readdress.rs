@@ -88,7 +88,7 @@ fn list(title: &str, items: impl IntoIterator<Item: std::fmt::Display>) -> Strin
 fn in_words(plan: &ReaddressPlan) -> String {
     let relocation = plan.relocation();
     let mut text = format!("The address changes from {}.\n", relocation.moves);
-    text += &list("These certificates are issued anew:", &plan.certificates);
+    text += &list("These certificates are reissued:", &plan.certificates);
     if !plan.has_moved() {
         text += &list("These files change:", plan.files().iter().map(|path| path.display()));
         text += if plan.restarts_control_plane() {

@@ -32,7 +32,7 @@ fn lines_of_schedule(copies: &Copies, now: Timestamp) -> [(&'static str, String)
             let last = table::cell(loss.last_backup.as_deref().unwrap_or("unknown"));
             format!("the cluster has lost its data; the last good backup in {place} is {last}")
         }
-        _ if copies.unreachable.is_some() => format!("unknown: {place} does not answer"),
+        _ if copies.unreachable.is_some() => format!("unknown: {place} does not respond"),
         _ if copies.is_taken_over => {
             format!("not sent: another instance of this cluster has taken over {place}")
         }

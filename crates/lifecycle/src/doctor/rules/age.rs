@@ -29,7 +29,7 @@ fn note(version: &KubernetesVersion, age: Age) -> Fault {
         Age::NewerThan(minor) => (
             Code("doctor.newer-cluster"),
             format!(
-                "the cluster has Kubernetes v{version}, and this program knows releases up to v1.{minor}: timers and \
+                "the cluster has Kubernetes v{version}, and this binary knows releases up to v1.{minor}: timers and \
                  repairs work, but it does not join or upgrade nodes"
             ),
             Step::decision(UPDATE),
@@ -45,7 +45,7 @@ fn note(version: &KubernetesVersion, age: Age) -> Fault {
         Age::StaleSince(day) => (
             Code("doctor.old-program"),
             format!(
-                "this program knows of no release of Kubernetes after {day}, and its pinned programs are as old"
+                "this binary knows of no release of Kubernetes after {day}, and its pinned programs are as old"
             ),
             Step::decision(UPDATE),
         ),

@@ -34,7 +34,7 @@ fn data_loss(look: &Look<'_>) -> Vec<Fault> {
     let Some(DataLoss { found, last_backup, restore_command }) = &copies.data_loss else { return Vec::new() };
     let (policy, backup) = (&copies.schedule.policy, last_backup.as_deref().unwrap_or("unknown"));
     let message =
-        format!("the cluster has lost its data, or was created anew; the last good backup is {backup}");
+        format!("the cluster has lost its data, or was recreated; the last good backup is {backup}");
     let steps = [
         with_blanks(Step::decision("to restore it"), restore_command),
         with_blanks(
@@ -122,12 +122,14 @@ fn copies(look: &Look<'_>) -> Vec<Fault> {
     let (place, silence) = (&copies.schedule.policy.to, copies.unreachable.clone());
     let cause = |message: String| Fault::cause(Part::Administration, BACKUPS, message);
     let fault = if copies.is_taken_over {
-        cause(format!("another instance of this cluster has taken over {place}, so this one sends no copies"))
+        cause(format!(
+            "another instance of this cluster has taken over {place}, so this one sends no backups"
+        ))
     } else if copies.are_old(look.now) {
         let known = if silence.is_some() { "known " } else { "" };
         cause(match copies.newest {
-            Some(newest) => format!("the newest {known}copy in {place} is {} old", age(newest, look.now)),
-            None => format!("{place} has no {known}copy of this cluster"),
+            Some(newest) => format!("the newest {known}backup in {place} is {} old", age(newest, look.now)),
+            None => format!("{place} has no {known}backup of this cluster"),
         })
     } else if copies.is_newest_unusable {
         cause(format!("the newest backup in {place} cannot rebuild the cluster on empty hosts"))
@@ -138,7 +140,7 @@ fn copies(look: &Look<'_>) -> Vec<Fault> {
     } else if copies.is_timer_stopped {
         Fault::note(Part::Administration, BACKUPS, "the timer that sends this node's backups does not run")
     } else if silence.is_some() {
-        Fault::note(Part::Administration, BACKUPS, format!("{place} does not say which copies it has"))
+        Fault::note(Part::Administration, BACKUPS, format!("{place} does not say which backups it has"))
     } else {
         return Vec::new();
     };

@@ -151,7 +151,7 @@ fn alarms(look: &Look<'_>) -> Vec<Fault> {
 
 fn disagreement(look: &Look<'_>) -> Vec<Fault> {
     let Some(Err(views)) = etcd(look).map(agreement) else { return Vec::new() };
-    let message = "the members of etcd disagree on who belongs to them";
+    let message = "the etcd members disagree on the member list";
     let mut fault = Fault::cause(Part::Etcd, Code("doctor.etcd-split"), message);
     fault.seen = views;
     vec![

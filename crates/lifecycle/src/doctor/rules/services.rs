@@ -29,7 +29,7 @@ fn waiting(look: &Look<'_>) -> Vec<Fault> {
     let fault = |service: &Value| {
         let text = |field: &str| service["metadata"][field].as_str().unwrap_or_default();
         let (why, remedy) = if is_provided {
-            ("which others have got", "the events of the Service tell why: kubectl describe service")
+            ("which others have got", "the events of the Service show why: kubectl describe service")
         } else {
             (
                 "and nothing in this cluster provides one",

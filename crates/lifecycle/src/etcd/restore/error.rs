@@ -70,7 +70,9 @@ pub enum RestoreError {
     Silent,
     #[error("this machine has no control plane, and the cluster's certificates and keys were not given")]
     NoKeys,
-    #[error("{path} is only a snapshot, without the certificates, keys and manifests that a copy has")]
+    #[error(
+        "{path} is only a snapshot, without the certificates, keys and manifests that a remote backup has"
+    )]
     NoArchive { path: PathBuf },
     /// A file from another cluster is at the path of a saved file.
     #[error("{path} already exists, and differs from the copy saved with the snapshot")]

@@ -65,7 +65,7 @@ impl Explain for PatchError {
             Self::SourceUnread(_) => "make the source reachable, or disable it, and run the command again".into(),
             Self::PackagesLocked { .. } => "wait until it has ended, and run the command again".into(),
             Self::Host(_) | Self::Node(_) | Self::Change(_) => return self.inner()?.help(),
-            _ => "see on that host: journalctl --unit kubewright-patch. Mend the cause, and run the command again; or give up there: \
+            _ => "see on that host: journalctl --unit kubewright-patch. Fix the cause, and run the command again; or give up there: \
                   kubewright node patch --abort"
                 .into(),
         })

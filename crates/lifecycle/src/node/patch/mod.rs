@@ -217,7 +217,7 @@ pub async fn abort(context: Context<'_>) -> Result<bool, PatchError> {
     let _permit = Permit::take(context, Operation::PatchAbort).await?;
     let client = client(context).await?;
     let failed =
-        |source| NodeError::Api { context: "cannot end the turn of a node that reboots".into(), source };
+        |source| NodeError::Api { context: "cannot release the lock of a node that reboots".into(), source };
     let had_turn = this_node::has_control_plane(host) && TURN.end_absence(&client).await.map_err(failed)?;
     if note.is_some() {
         drain::reopen(

@@ -335,7 +335,7 @@ mod tests {
         let mut machine = FakeHost::ready();
         machine.file("/etc/os-release", "ID=flatcar\nNAME=Flatcar\n");
         let refused = planned(machine.clone(), "v1.37").unwrap_err();
-        assert_eq!(refused, "Flatcar has no package manager that this program knows");
+        assert_eq!(refused, "Flatcar has no package manager that Kubewright knows");
         machine.programs.insert("apt-get");
         machine.file("/etc/os-release", "ID=debian\n");
         assert_eq!(planned(machine, "v1").unwrap_err(), "\"v1\" is not a version of Kubernetes packages");

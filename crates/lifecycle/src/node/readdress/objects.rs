@@ -185,7 +185,7 @@ async fn replace_pods(
             }
         } else {
             context.tell(Event::warning(format!(
-                "Pod {namespace}/{name} has no controller, and keeps the former address; create it anew"
+                "Pod {namespace}/{name} has no controller, and keeps the former address; recreate it"
             )));
         }
     }

@@ -33,7 +33,7 @@ pub(super) fn consequences(
         (_, Data::Copy(_), Some(fetched)) => of_backup(file, fetched, wish),
         (_, Data::Survivor(host), _) => {
             vec![format!(
-                "The cluster goes on from the data of {host}. Writes that only the lost members had are gone."
+                "The cluster continues from the data of {host}. Writes that only the lost members had are gone."
             )]
         }
         _ => vec!["etcd keeps its data.".into()],
@@ -73,7 +73,7 @@ fn of_backup(file: &ClusterFile, fetched: &Fetched<'_>, wish: &RestoreWish) -> V
     };
     let mut lines = vec![
         format!("The cluster goes back to {name}. All changes {loss}."),
-        format!("The copy has Kubernetes {}. Nodes: {}.", table::cell(&backup.version), backup.nodes.len()),
+        format!("The backup has Kubernetes {}. Nodes: {}.", table::cell(&backup.version), backup.nodes.len()),
     ];
     if let (Some(uid), Some(named)) = (&backup.cluster, &file.cluster_uid)
         && uid != named
@@ -136,7 +136,7 @@ impl Ending<'_> {
         }
         if !self.gone.is_empty() {
             text += &format!(
-                "If {} comes back, run `kubewright reset --allow-quorum-loss` there; `cluster apply` then joins it anew.\n",
+                "If {} comes back, run `kubewright reset --allow-quorum-loss` there; `cluster apply` then joins it again.\n",
                 self.gone.join(" or ")
             );
         }

@@ -16,7 +16,7 @@ pub enum WindowsPrepareError {
     /// An error that Linux has too.
     #[error(transparent)]
     Prepare(#[from] PrepareError),
-    #[error("this program does not run as administrator")]
+    #[error("this binary does not run as administrator")]
     NotAdministrator,
     #[error("this machine runs {found}, but a node needs {needed}")]
     Unsupported { found: String, needed: String },
