@@ -14,6 +14,8 @@ pub mod results;
 mod sbom;
 mod systems;
 mod verdicts;
+#[cfg(test)]
+mod words;
 
 use std::fs;
 use std::io;
