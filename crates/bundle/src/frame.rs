@@ -1,8 +1,6 @@
 //! The tar headers, padding and end marker of a bundle. Only one form of each is valid.
 
-use sha2::{Digest, Sha256};
-
-use crate::BundleError;
+use crate::{BundleError, Checksum};
 
 /// The size of a tar block in bytes.
 pub const BLOCK: usize = 512;
@@ -35,5 +33,7 @@ pub fn padding(size: u64) -> usize {
 
 /// Returns the SHA-256 of `bytes` in hexadecimal.
 pub fn digest(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+    let mut checksum = Checksum::default();
+    checksum.add(bytes);
+    checksum.sha256()
 }

@@ -8,6 +8,7 @@
 //! The digest of the manifest is the digest of the bundle. It identifies a bundle and can be used to pin one. A bundle
 //! that matches its own manifest is intact, but that does not prove who created it.
 
+mod checksum;
 mod collect;
 mod error;
 mod frame;
@@ -17,6 +18,7 @@ mod read;
 pub mod windows;
 mod write;
 
+pub use checksum::Checksum;
 pub use collect::files_below;
 pub use error::BundleError;
 pub use frame::digest;

@@ -1,10 +1,10 @@
 //! Reads a bundle and verifies every byte of it.
 
-use std::io::{ErrorKind, Read};
+use std::io::{self, ErrorKind, Read, Write};
 
 use crate::frame::{self, BLOCK, DIGEST, END, MANIFEST};
 use crate::manifest::Entry;
-use crate::{BundleError, Manifest};
+use crate::{BundleError, Checksum, Manifest};
 
 /// The size limit of a manifest in bytes.
 const LONGEST_MANIFEST: u64 = 4 << 20;
@@ -56,9 +56,9 @@ impl<R: Read> Bundle<R> {
         &self.digest
     }
 
-    /// Reads the next file and verifies it against the manifest. After the last file, verifies the end of the archive
+    /// Copies the next file to `target`, and then verifies it against the manifest. After the last file, verifies the end of the archive
     /// and returns `None`.
-    pub fn next_file(&mut self) -> Result<Option<(&Entry, Vec<u8>)>, BundleError> {
+    pub fn next_file(&mut self, target: impl Write) -> Result<Option<&Entry>, BundleError> {
         let Some(entry) = self.manifest.files.get(self.next) else {
             expect(&mut self.source, "its end", &END)?;
             if self.source.read(&mut [0])? != 0 {
@@ -68,16 +68,16 @@ impl<R: Read> Bundle<R> {
         };
         self.next += 1;
         expect(&mut self.source, &entry.path, &frame::header(&entry.path, entry.mode, entry.size)?)?;
-        let content = content(&mut self.source, &entry.path, entry.size)?;
-        if !entry.is(&content) {
+        if !Checksum::of_copy(self.source.by_ref().take(entry.size), target)?.matches(entry) {
             return Err(damaged(&entry.path));
         }
-        Ok(Some((entry, content)))
+        expect(&mut self.source, &entry.path, &vec![0; frame::padding(entry.size)])?;
+        Ok(Some(entry))
     }
 
     /// Reads and verifies the rest of the bundle.
     pub fn verify(mut self) -> Result<Verified, BundleError> {
-        while self.next_file()?.is_some() {}
+        while self.next_file(io::sink())?.is_some() {}
         Ok(Verified { manifest: self.manifest, digest: self.digest })
     }
 }

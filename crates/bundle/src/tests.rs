@@ -29,6 +29,11 @@ fn verify(bytes: &[u8]) -> Result<String, BundleError> {
     Bundle::open(bytes)?.verify().map(|verified| verified.digest)
 }
 
+fn next_file<'a>(bundle: &'a mut Bundle<&[u8]>) -> Option<(&'a crate::Entry, Vec<u8>)> {
+    let mut content = Vec::new();
+    Some((bundle.next_file(&mut content).unwrap()?, content))
+}
+
 #[test]
 fn what_was_written_is_read_back_and_does_not_depend_on_the_directory() {
     let (bytes, digest) = archive("one");
@@ -38,14 +43,14 @@ fn what_was_written_is_read_back_and_does_not_depend_on_the_directory() {
         (bundle.digest(), bundle.manifest().kubernetes_version.as_str()),
         (digest.as_str(), "v1.37.0")
     );
-    let (entry, content) = bundle.next_file().unwrap().unwrap();
+    let (entry, content) = next_file(&mut bundle).unwrap();
     assert_eq!((entry.path.as_str(), content.len()), ("images/pause.tar", 512));
-    let (entry, content) = bundle.next_file().unwrap().unwrap();
+    let (entry, content) = next_file(&mut bundle).unwrap();
     assert_eq!(
         (entry.path.as_str(), entry.mode, content.as_slice()),
         ("root/usr/bin/kubelet", 0o755, b"a program".as_slice())
     );
-    assert!(bundle.next_file().unwrap().is_none());
+    assert!(next_file(&mut bundle).is_none());
 }
 
 #[test]
@@ -85,7 +90,7 @@ fn a_bundle_of_version_1_opens_whole() {
     let manifest = bundle.manifest();
     assert_eq!((manifest.kubernetes_version.as_str(), manifest.architecture.as_str()), ("v1.37.0", "amd64"));
     let mut files = Vec::new();
-    while let Some((entry, content)) = bundle.next_file().unwrap() {
+    while let Some((entry, content)) = next_file(&mut bundle) {
         files.push((entry.path.clone(), entry.mode, String::from_utf8(content).unwrap()));
     }
     let expected = [

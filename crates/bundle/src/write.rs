@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::frame::{self, DIGEST, END, MANIFEST};
 use crate::manifest::Entry;
-use crate::{BundleError, Manifest};
+use crate::{BundleError, Checksum, Manifest};
 
 /// A file that goes into a bundle.
 #[derive(Clone, Debug)]
@@ -55,12 +55,13 @@ pub fn write(
     add(target, MANIFEST, 0o644, &text)?;
     add(target, DIGEST, 0o644, format!("{digest}\n").as_bytes())?;
     for entry in &manifest.files {
-        let source = contents.iter().find(|content| content.path == entry.path);
-        let bytes = source.map(|content| read(&content.source)).transpose()?.unwrap_or_default();
-        if !entry.is(&bytes) {
-            return Err(BundleError::Damaged { what: entry.path.clone() });
+        let damaged = || BundleError::Damaged { what: entry.path.clone() };
+        let content = contents.iter().find(|content| content.path == entry.path).ok_or_else(damaged)?;
+        target.write_all(&frame::header(&entry.path, entry.mode, entry.size)?)?;
+        if !Checksum::of_copy(content.source.open()?, &mut *target)?.matches(entry) {
+            return Err(damaged());
         }
-        add(target, &entry.path, entry.mode, &bytes)?;
+        target.write_all(&vec![0; frame::padding(entry.size)])?;
     }
     target.write_all(&END)?;
     target.flush()?;
@@ -97,9 +98,10 @@ pub fn create(
 }
 
 fn describe(content: &Content) -> Result<Entry, BundleError> {
-    let bytes = read(&content.source)?;
+    let checksum =
+        Checksum::of_copy(content.source.open()?, io::sink()).map_err(|e| content.source.unreadable(e))?;
     let (path, mode) = (content.path.clone(), content.mode);
-    let entry = Entry { path, mode, size: bytes.len() as u64, sha256: frame::digest(&bytes) };
+    let entry = Entry { path, mode, size: checksum.size, sha256: checksum.sha256() };
     match &content.source {
         Source::Verified { path, sha256 } if *sha256 != entry.sha256 => {
             Err(BundleError::Changed { path: path.clone() })
@@ -108,18 +110,25 @@ fn describe(content: &Content) -> Result<Entry, BundleError> {
     }
 }
 
-fn read(source: &Source) -> Result<Vec<u8>, BundleError> {
-    let path = match source {
-        Source::File(path) | Source::Verified { path, .. } => path,
-        Source::Text(text) => return Ok(text.as_bytes().to_vec()),
-    };
-    let read = || {
-        let mut bytes = Vec::new();
-        #[allow(clippy::disallowed_methods, reason = "it is no file of a host that is cared for")]
-        File::open(path)?.read_to_end(&mut bytes)?;
-        Ok(bytes)
-    };
-    read().map_err(|source: io::Error| BundleError::Source { path: path.clone(), source })
+impl Source {
+    fn open(&self) -> Result<Box<dyn Read + '_>, BundleError> {
+        Ok(match self {
+            #[allow(clippy::disallowed_methods, reason = "it is no file of a host that is cared for")]
+            Self::File(path) | Self::Verified { path, .. } => {
+                Box::new(File::open(path).map_err(|e| self.unreadable(e))?)
+            }
+            Self::Text(text) => Box::new(text.as_bytes()),
+        })
+    }
+
+    fn unreadable(&self, source: io::Error) -> BundleError {
+        match self {
+            Self::File(path) | Self::Verified { path, .. } => {
+                BundleError::Source { path: path.clone(), source }
+            }
+            Self::Text(_) => source.into(),
+        }
+    }
 }
 
 fn add(target: &mut impl Write, path: &str, mode: u32, bytes: &[u8]) -> Result<(), BundleError> {

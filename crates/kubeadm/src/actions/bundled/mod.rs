@@ -2,8 +2,8 @@
 
 pub mod error;
 pub mod layout;
+mod parts;
 
-use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -15,11 +15,12 @@ use cluster::api::version::KubernetesVersion;
 use cri::Runtime;
 use host::action::Action;
 use host::files::FileSpec;
-use host::{Host, HostError, Observe};
+use host::{FileKind, Host, HostError, Observe};
 use upstream::containerd::UpgradeObstacle;
 
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::Layout;
+use crate::actions::bundled::parts::{PART, Parts, read_in_parts};
 use crate::actions::host::replacement::in_place_of;
 use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::context::event::node::NodeNotice;
@@ -31,8 +32,6 @@ use crate::{Context, Event};
 
 /// The paths of Kubewright in a bundle, under both of its names.
 pub const ITSELF: [&str; 2] = ["usr/bin/kubewright", "usr/bin/kubeadm"];
-/// The chunk size for reading a bundle.
-const PART: usize = 1 << 20;
 
 /// Which bundle to accept. A bundle's own checksums only show that it is undamaged, and only its digest shows where it
 /// came from.
@@ -68,7 +67,7 @@ pub fn manifest(host: &dyn Observe, path: &Path) -> Result<Manifest, PrepareErro
     if host.info(path)?.is_none() {
         return Err(PrepareError::NoBundle { path: path.to_owned() });
     }
-    let source = Parts { host, path, offset: 0, part: io::Cursor::new(Vec::new()) };
+    let source = Parts::of(host, path);
     let opened =
         Bundle::open(source).map_err(|source| PrepareError::Bundle { path: path.to_owned(), source })?;
     Ok(opened.manifest().clone())
@@ -80,7 +79,7 @@ pub fn verify(host: &dyn Observe, path: &Path, pin: &Pin) -> Result<Verified, Pr
     if host.info(path)?.is_none() {
         return Err(PrepareError::NoBundle { path: path.to_owned() });
     }
-    let source = Parts { host, path, offset: 0, part: io::Cursor::new(Vec::new()) };
+    let source = Parts::of(host, path);
     let verified = Bundle::open(source).and_then(Bundle::verify).map_err(unusable)?;
     match pin {
         Pin::Digest(wanted) if *wanted != verified.digest => {
@@ -99,13 +98,28 @@ pub fn read(
     verified: &Verified,
     wanted: &Entry,
 ) -> Result<Vec<u8>, PrepareError> {
+    let mut content = Vec::new();
+    copy(host, path, verified, wanted, |part| {
+        content.extend_from_slice(part);
+        Ok(())
+    })?;
+    Ok(content)
+}
+
+/// Like [`read`], in parts. They must not be used before this has succeeded.
+fn copy(
+    host: &dyn Observe,
+    path: &Path,
+    verified: &Verified,
+    wanted: &Entry,
+    on_part: impl FnMut(&[u8]) -> Result<(), HostError>,
+) -> Result<(), PrepareError> {
     let unusable = |source| PrepareError::Bundle { path: path.to_owned(), source };
     let damaged = || unusable(BundleError::Damaged { what: wanted.path.clone() });
     let files = verified.files().map_err(unusable)?;
     let (_, place) = files.into_iter().find(|(entry, _)| *entry == wanted).ok_or_else(damaged)?;
-    let length = usize::try_from(wanted.size).map_err(|_| damaged())?;
-    let content = host.read_part(path, place, length)?;
-    if wanted.is(&content) { Ok(content) } else { Err(damaged()) }
+    let checksum = read_in_parts(host, path, place..place + wanted.size, on_part)?;
+    if checksum.matches(wanted) { Ok(()) } else { Err(damaged()) }
 }
 
 /// Reads the program with this name from a bundle; `None` if it has none.
@@ -215,6 +229,10 @@ impl Package {
     /// Whether a file is installed with the right content.
     pub fn is_there(&self, host: &dyn Observe, entry: &Entry) -> Result<bool, PrepareError> {
         let Some(path) = self.place(entry) else { return Ok(true) };
+        if self.is_large_binary(entry) && host.info(&path)?.is_some_and(|info| info.kind == FileKind::File) {
+            // One more byte shows a longer file.
+            return Ok(read_in_parts(host, &path, 0..entry.size + 1, |_| Ok(()))?.matches(entry));
+        }
         let Some(found) = host.read(&path)? else { return Ok(false) };
         Ok(if self.changes(entry) { self.read(host, entry)? == found } else { entry.is(&found) })
     }
@@ -247,6 +265,27 @@ impl Package {
     /// Reads the program with this name; `None` if the bundle has none.
     pub fn read_program(&self, host: &dyn Observe, name: &str) -> Result<Option<Vec<u8>>, PrepareError> {
         read_program(host, &self.path, &self.verified, name)
+    }
+
+    fn is_large_binary(&self, entry: &Entry) -> bool {
+        entry.size > PART as u64 && entry.mode & 0o111 != 0 && !self.changes(entry)
+    }
+
+    /// Writes a file as [`write_file`] does. It gets its name and `mode` only after its digest has been verified.
+    pub fn install(
+        &self,
+        host: &dyn Host,
+        entry: &Entry,
+        path: &Path,
+        mode: u32,
+    ) -> Result<(), PrepareError> {
+        let Some(directory) = path.parent().filter(|_| self.is_large_binary(entry)) else {
+            return write_file(host, path, mode, &self.read(host, entry)?);
+        };
+        host.create_directories(directory, 0o755)?;
+        let mut file = host.begin_file(path, mode)?;
+        copy(host, &self.path, &self.verified, entry, |part| file.append(part))?;
+        Ok(file.complete(&[])?)
     }
 
     fn changes(&self, entry: &Entry) -> bool {
@@ -332,7 +371,7 @@ impl Bundled {
             return import(host, package, entry);
         }
         match package.place(entry) {
-            Some(path) => write_file(host, &path, entry.mode, &package.read(host, entry)?),
+            Some(path) => package.install(host, entry, &path, entry.mode),
             None => Ok(()),
         }
     }
@@ -364,30 +403,6 @@ pub(crate) fn import(host: &dyn Host, package: &Package, entry: &Entry) -> Resul
     Ok(done?)
 }
 
-/// Reads a file on the host in chunks.
-struct Parts<'a> {
-    host: &'a dyn Observe,
-    path: &'a Path,
-    offset: u64,
-    part: io::Cursor<Vec<u8>>,
-}
-
-impl Read for Parts<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.part.read(buffer)?;
-        if read > 0 || buffer.is_empty() {
-            return Ok(read);
-        }
-        let part = self.host.read_part(self.path, self.offset, PART).map_err(|e: HostError| {
-            let kind = e.io().map_or(io::ErrorKind::Other, io::Error::kind);
-            io::Error::new(kind, e)
-        })?;
-        self.offset += part.len() as u64;
-        self.part = io::Cursor::new(part);
-        self.part.read(buffer)
-    }
-}
-
 /// Writes a file and creates its parent directories. A replaced file keeps its owner and does not become readable by
 /// more users. Programs always belong to root and get `mode`.
 pub fn write_file(host: &dyn Host, path: &Path, mode: u32, content: &[u8]) -> Result<(), PrepareError> {
@@ -405,125 +420,4 @@ pub fn doing(sentence: &str) -> Event {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testbed::Testbed;
-    use crate::testbed::fake_host::FakeHost;
-
-    const PATH: &str = "/root/node.bundle";
-
-    /// Opens a bundle of v1.37.1 for amd64. Returns the error if it is refused, and the warnings.
-    fn open(
-        pin: &Pin,
-        architecture: &'static str,
-        wanted: BundleRelease<'_>,
-    ) -> (Option<String>, Vec<String>) {
-        let mut bytes = Vec::new();
-        bundle::write(&mut bytes, "v1.37.1", "amd64", &[]).unwrap();
-        let mut machine = FakeHost::ready();
-        machine.file(PATH, bytes);
-        let testbed = Testbed::new(machine);
-        let (opened, _) =
-            testbed.run(async |context| Package::open(context, Path::new(PATH), pin, architecture, wanted));
-        (opened.err().map(|e| e.to_string()), testbed.warnings())
-    }
-
-    #[test]
-    fn a_bundle_is_used_where_it_fits() {
-        let check = |architecture, wanted, expected: Option<&str>| {
-            let (refused, _) = open(&Pin::Unpinned, architecture, wanted);
-            assert_eq!(refused.as_deref(), expected);
-        };
-        check("amd64", BundleRelease::Any, None);
-        check("amd64", BundleRelease::ReleaseOf("v1.37.0"), None);
-        let other = "/root/node.bundle contains Kubernetes v1.37.1, but this cluster runs v1.36.3";
-        check("amd64", BundleRelease::ReleaseOf("v1.36.3"), Some(other));
-        let other = "/root/node.bundle is for amd64, but this machine is arm64";
-        check("arm64", BundleRelease::ReleaseOf("v1.37.0"), Some(other));
-    }
-
-    #[test]
-    fn a_bundle_for_the_other_system_is_refused() {
-        let check = |mut machine: FakeHost, architecture: &str, expected: Option<&str>| {
-            let mut bytes = Vec::new();
-            bundle::write(&mut bytes, "v1.37.1", architecture, &[]).unwrap();
-            machine.file(PATH, bytes);
-            let (opened, _) = Testbed::new(machine).run(async |context| {
-                Package::open(context, Path::new(PATH), &Pin::Unpinned, "amd64", BundleRelease::Any)
-            });
-            assert_eq!(opened.err().map(|e| e.to_string()).as_deref(), expected);
-        };
-        check(FakeHost::plain_windows(), "windows-amd64", None);
-        let other = "/root/node.bundle is for Linux, but this machine runs Windows";
-        check(FakeHost::plain_windows(), "amd64", Some(other));
-        let other = "/root/node.bundle is for Windows, but this machine runs Linux";
-        check(FakeHost::ready(), "windows-amd64", Some(other));
-    }
-
-    #[test]
-    fn a_containerd_that_was_installed_by_hand_is_not_of_a_bundle() {
-        const FILES: [&str; 2] = ["/usr/local/bin/containerd", "/usr/share/containerd/config.default.toml"];
-        let content = |path: &str| bundle::Content {
-            path: format!("root{path}"),
-            mode: 0o644,
-            source: bundle::Source::Text("x".into()),
-        };
-        let mut bytes = Vec::new();
-        bundle::write(&mut bytes, "v1.37.1", "amd64", &FILES.map(content)).unwrap();
-        for (installed, expected) in [(&FILES[..1], false), (&FILES[..], true)] {
-            let mut machine = FakeHost::ready();
-            machine.file(PATH, bytes.clone());
-            for path in installed {
-                machine.file(path, "older");
-            }
-            let (found, _) = Testbed::new(machine).run(async |context| {
-                let package =
-                    Package::open(context, Path::new(PATH), &Pin::Unpinned, "amd64", BundleRelease::Any);
-                package.unwrap().has_installed_runtime(context.host)
-            });
-            assert_eq!(found, expected, "{installed:?}");
-        }
-    }
-
-    #[test]
-    fn only_programs_are_opened_to_others() {
-        let mut machine = FakeHost::ready();
-        machine.file("/etc/fstab", "").owned("/etc/fstab", 0, 7, 0o640);
-        machine.file("/usr/bin/kubelet", "").owned("/usr/bin/kubelet", 1000, 1000, 0o600);
-        let testbed = Testbed::new(machine);
-        let (_, host) = testbed.run(async |context| {
-            write_file(context.host, Path::new("/etc/fstab"), 0o644, b"").unwrap();
-            write_file(context.host, Path::new("/usr/bin/kubelet"), 0o755, b"").unwrap();
-        });
-        let access = |path: &str| host.files().get(Path::new(path)).map(|file| (file.mode, file.owner));
-        assert_eq!(access("/etc/fstab"), Some((0o640, Some((0, 7)))));
-        assert_eq!(access("/usr/bin/kubelet"), Some((0o755, None)));
-    }
-
-    #[test]
-    fn who_pins_no_bundle_is_told_how() {
-        let (_, warnings) = open(&Pin::Unpinned, "amd64", BundleRelease::Any);
-        let (_, digest) = warnings[0].split_once("--digest ").unwrap();
-        let pinned = |digest: &str| open(&Pin::parse(digest).unwrap(), "amd64", BundleRelease::Any);
-        assert_eq!(pinned(digest), (None, Vec::new()));
-        assert_eq!(pinned(&digest.to_uppercase()), (None, Vec::new()));
-        let (refused, _) = pinned(&"0".repeat(64));
-        assert!(refused.unwrap().starts_with("/root/node.bundle has the digest "));
-    }
-
-    /// An empty digest can come from an unset variable in a script.
-    #[test]
-    fn what_is_no_digest_does_not_mean_any_bundle() {
-        for text in [
-            "",
-            " ",
-            "sha256:",
-            "abc",
-            &"0".repeat(63),
-            &"g".repeat(64),
-            &format!("sha512:{}", "0".repeat(64)),
-        ] {
-            assert_eq!(Pin::parse(text), None, "{text}");
-        }
-    }
-}
+mod tests;

@@ -113,13 +113,10 @@ impl Step {
     pub fn perform(&self, context: Context<'_>, earlier: &mut Earlier) -> Result<(), PrepareError> {
         let host = context.host;
         match self {
-            Self::Write { path, mode, content } => {
-                let content = match content {
-                    Content::Bundled(Bundled { package, entry }) => &package.read(host, entry)?,
-                    Content::Made(content) => content,
-                };
-                write_file(host, path, *mode, content)?;
-            }
+            Self::Write { path, mode, content } => match content {
+                Content::Bundled(Bundled { package, entry }) => package.install(host, entry, path, *mode)?,
+                Content::Made(content) => write_file(host, path, *mode, content)?,
+            },
             Self::Install { manager, names } => earlier.install(context, *manager, names)?,
             Self::Hold { manager, names } => {
                 host.act(Action::Packages(*manager, PackageAction::Hold(names)))?;

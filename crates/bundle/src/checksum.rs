@@ -1,0 +1,50 @@
+//! Measures a file in parts, so that a large one need not fit into memory.
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+
+use sha2::{Digest, Sha256};
+
+use crate::Entry;
+
+/// The number of bytes that are copied at a time.
+const BUFFER_SIZE: usize = 256 << 10;
+
+/// The size and the SHA-256 of the parts that were added.
+#[derive(Debug, Default)]
+pub struct Checksum {
+    pub(crate) size: u64,
+    hash: Sha256,
+}
+
+impl Checksum {
+    /// Copies all of `source` to `target`, and measures it.
+    pub(crate) fn of_copy(source: impl Read, mut target: impl Write) -> io::Result<Self> {
+        let mut source = BufReader::with_capacity(BUFFER_SIZE, source);
+        let mut checksum = Self::default();
+        loop {
+            let part = source.fill_buf()?;
+            let length = part.len();
+            if length == 0 {
+                return Ok(checksum);
+            }
+            checksum.add(part);
+            target.write_all(part)?;
+            source.consume(length);
+        }
+    }
+
+    /// Adds the next part.
+    pub fn add(&mut self, part: &[u8]) {
+        self.size += part.len() as u64;
+        self.hash.update(part);
+    }
+
+    /// Whether the parts are the content of this entry.
+    pub fn matches(self, entry: &Entry) -> bool {
+        self.size == entry.size && self.sha256() == entry.sha256
+    }
+
+    pub(crate) fn sha256(self) -> String {
+        self.hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+}
