@@ -9,6 +9,7 @@ use sha2::{Digest, Sha256};
 use tar::{Archive, EntryType};
 
 use crate::DownloadError;
+use crate::concurrency::on_thread;
 use crate::image_archive::Hashed;
 use crate::transfer::{beside, hexadecimal};
 
@@ -21,15 +22,18 @@ pub struct KnownFile {
 }
 
 /// Extracts the `wanted` paths from a compressed archive into a directory. Returns the files that were found, by path.
-pub fn unpack<'a>(
+pub async fn unpack(
     archive: &Path,
-    wanted: &[&'a str],
+    wanted: &[&'static str],
     directory: &Path,
-) -> Result<Vec<(&'a str, KnownFile)>, DownloadError> {
-    let unpack = || -> io::Result<Vec<(&'a str, KnownFile)>> {
-        fs::create_dir_all(directory)?;
-        let mut found: Vec<(&'a str, KnownFile)> = Vec::new();
-        for entry in Archive::new(GzDecoder::new(File::open(archive)?)).entries()? {
+) -> Result<Vec<(&'static str, KnownFile)>, DownloadError> {
+    let file = File::open(archive);
+    let wanted = wanted.to_vec();
+    let directory = directory.to_owned();
+    let unpack = move || -> io::Result<Vec<(&'static str, KnownFile)>> {
+        fs::create_dir_all(&directory)?;
+        let mut found: Vec<(&'static str, KnownFile)> = Vec::new();
+        for entry in Archive::new(GzDecoder::new(file?)).entries()? {
             let mut entry = entry?;
             let path = entry.path()?.components().as_path().to_string_lossy().into_owned();
             let path = path.trim_start_matches("./");
@@ -48,7 +52,7 @@ pub fn unpack<'a>(
         }
         Ok(found)
     };
-    unpack().map_err(|e| DownloadError::file(archive, e))
+    on_thread(unpack).await.map_err(|e| DownloadError::file(archive, e))
 }
 
 /// Sets the mode of a file to 0755.

@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::read::GzDecoder;
+use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 use sigstore_verify::rekor::entry::LogEntry;
 use tar::Archive;
 
+use crate::concurrency::on_thread;
 use crate::evidence::{ImageEvidence, form, join};
 use crate::image_archive::{image_digest, parts, write_image};
 use crate::mirrors::DOCKER_HUB;
@@ -103,25 +105,34 @@ pub async fn fetch_image(
         manifest = parsed(&bytes)?;
     }
     let blobs = store.join("blobs");
-    let mut files = Vec::new();
-    for part in parts(&manifest) {
+    let downloads = parts(&manifest).into_iter().map(async |part| {
         // The digest becomes a file name, so validate it.
         let name =
             part.digest.strip_prefix("sha256:").filter(|name| name.bytes().all(|it| it.is_ascii_hexdigit()));
         let file = blobs.join(name.ok_or_else(|| bad("its manifest names a part without a SHA-256"))?);
         repository.save(short, &part.digest, part.size, &file).await?;
-        files.push(file);
-    }
+        Ok::<_, DownloadError>(file)
+    });
+    let mut files = try_join_all(downloads).await?;
     if files.len() < 2 {
         return Err(bad("its manifest lists no layers"));
     }
-    if is_doubted && short.starts_with(KUBERNETES) {
-        require_version(reference, tag, files.get(1..).unwrap_or_default())?;
-    }
+    let required_version = (is_doubted && short.starts_with(KUBERNETES)).then(|| tag.to_owned());
     let archive = store.join(host).join(format!("{path}-{tag}-{architecture}.tar"));
-    let sha256 = write_image(&archive, reference, &bytes, &files)?;
-    let archive = KnownFile { path: archive, sha256 };
-    Ok(Image { reference: reference.to_owned(), archive, layers: files.split_off(1), proof })
+    let reference = reference.to_owned();
+    on_thread(move || {
+        if let Some(version) = required_version {
+            require_version(&reference, &version, files.get(1..).unwrap_or_default())?;
+        }
+        let sha256 = write_image(&archive, &reference, &bytes, &files)?;
+        Ok(Image {
+            reference,
+            archive: KnownFile { path: archive, sha256 },
+            layers: files.split_off(1),
+            proof,
+        })
+    })
+    .await
 }
 
 /// Refuses an image unless one of its layers contains a program of this version.

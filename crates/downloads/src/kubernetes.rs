@@ -10,8 +10,9 @@ use serde_json::json;
 use sigstore_verify::rekor::entry::LogEntry;
 
 use crate::archive::make_executable;
+use crate::concurrency::on_thread;
 use crate::evidence::{certificate, form, join, proposed_entry};
-use crate::transfer::{beside, sha256};
+use crate::transfer::{beside, sha256, sha256_of};
 use crate::trust::{Signer, require_signature};
 use crate::version_text::says;
 use crate::{DownloadError, Evidence, FileRequest, KnownFile, Refusal, Signed, Source, Trust};
@@ -48,7 +49,7 @@ pub async fn fetch_program(
     let path = store.join("dl.k8s.io").join(version).join(architecture).join(name);
     let kept = beside(&path, ".evidence");
     if let Some(trust) = trust
-        && let Some(program) = proven_before(trust, &path, &kept, (name, version))
+        && let Some(program) = proven_before(trust, &path, &kept, (name, version)).await
     {
         return Ok(program);
     }
@@ -107,12 +108,17 @@ fn signed_program(trust: &Trust, evidence: &Evidence, sha256: &str) -> Result<Si
 }
 
 /// The cached program, if its stored evidence is still valid.
-fn proven_before(trust: &Trust, path: &Path, kept: &Path, wanted: (&str, &str)) -> Option<Program> {
+async fn proven_before(trust: &Trust, path: &Path, kept: &Path, wanted: (&str, &str)) -> Option<Program> {
     let evidence = Evidence::from_json(&fs::read(kept).ok()?).ok()?;
-    let content = fs::read(path).ok()?;
-    let signed = proven_program(trust, &evidence, &content, wanted).ok()?;
-    let file = KnownFile { path: path.to_owned(), sha256: sha256(&content) };
-    Some(Program { file, proof: Some((evidence, signed)) })
+    let file = KnownFile { path: path.to_owned(), sha256: sha256_of(path).await.ok()? };
+    let signed = signed_program(trust, &evidence, &file.sha256).ok()?;
+    is_of_release(path, wanted).await.ok()?.then_some(Program { file, proof: Some((evidence, signed)) })
+}
+
+async fn is_of_release(path: &Path, (name, version): (&str, &str)) -> Result<bool, DownloadError> {
+    let file = File::open(path);
+    let mark = mark(name, version).to_owned();
+    on_thread(move || says(file?, &mark)).await.map_err(|e| DownloadError::file(path, e))
 }
 
 /// The newest patch release of a minor version such as `1.37`. Fails if the server names an older one than
@@ -175,9 +181,7 @@ async fn prove(
             Evidence { bundle: join(&signature, &certificate, entry).map_err(unproven)?, image: None };
         match signed_program(trust, &evidence, &file.sha256) {
             Ok(signed) => {
-                let is_release =
-                    File::open(&file.path).and_then(|content| says(content, mark(name, version)));
-                return if is_release.map_err(|e| DownloadError::file(&file.path, e))? {
+                return if is_of_release(&file.path, (name, version)).await? {
                     Ok((evidence, signed))
                 } else {
                     Err(unproven(Refusal::Release { wanted: format!("Kubernetes {version}") }))

@@ -14,6 +14,7 @@
 )]
 
 mod archive;
+mod concurrency;
 mod containerd;
 mod error;
 mod evidence;
@@ -30,6 +31,7 @@ mod trust;
 mod version_text;
 
 pub use archive::{KnownFile, unpack};
+pub use concurrency::TransferQueue;
 pub use containerd::{ContainerdChoice, VerifiedContainerd, fetch_containerd};
 pub use error::DownloadError;
 pub use evidence::{Evidence, Signed};

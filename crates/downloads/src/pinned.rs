@@ -203,7 +203,7 @@ pub(crate) async fn fetch_known(
     }
     let further = FURTHER_CNI_PLUGINS.into_iter().filter(|_| project.name == CNI_PLUGINS.name);
     let names: Vec<&str> = project.programs.iter().copied().chain(further).collect();
-    let found = unpack(&file, &names, &programs)?;
+    let found = unpack(&file, &names, &programs).await?;
     match project.programs.iter().find(|wanted| found.iter().all(|(found, _)| found != *wanted)) {
         Some(missing) => Err(DownloadError::Form { url, reason: format!("it has no {missing}") }),
         None => Ok(found.into_iter().map(|(_, file)| file).collect()),

@@ -11,7 +11,8 @@ use http_body_util::{BodyExt, Limited};
 use sha2::{Digest, Sha256};
 use tokio::time::{sleep, timeout};
 
-use crate::{DownloadError, Mirrors};
+use crate::concurrency::on_thread;
+use crate::{DownloadError, Mirrors, TransferQueue};
 
 /// An attempt that receives this many bytes resets the count of failed attempts.
 const PROGRESS: u64 = 1 << 20;
@@ -22,6 +23,7 @@ pub struct Source<'a> {
     pub proxies: &'a Proxies<'a>,
     pub mirrors: &'a Mirrors,
     pub patience: Patience,
+    pub queue: &'a TransferQueue,
     /// Called with the progress of each file.
     pub follower: &'a dyn Fn(Course<'_>),
     /// Called with each transient error and the delay before the retry.
@@ -73,6 +75,8 @@ impl Patience {
 pub struct Course<'a> {
     /// The name of the download, for display.
     pub what: &'a str,
+    /// Tells apart the layers of an image, which have the same name.
+    pub url: &'a str,
     /// The number of bytes received so far.
     pub done: u64,
     /// The total size, if the server reports it.
@@ -97,6 +101,10 @@ impl Source<'_> {
     /// Downloads a file to `path`, and returns its SHA-256 in hexadecimal. An existing file is checked again,
     /// and a partial download is resumed.
     pub async fn save(&self, wanted: &FileRequest<'_>, path: &Path) -> Result<String, DownloadError> {
+        self.queue.run(path, self.save_now(wanted, path)).await
+    }
+
+    async fn save_now(&self, wanted: &FileRequest<'_>, path: &Path) -> Result<String, DownloadError> {
         if let Some(directory) = path.parent() {
             fs::create_dir_all(directory).map_err(|e| DownloadError::file(directory, e))?;
         }
@@ -105,7 +113,7 @@ impl Source<'_> {
         let mut file =
             OpenOptions::new().create(true).read(true).append(true).open(&partial).map_err(failed)?;
         if path.exists() {
-            let digest = sha256_of(path)?;
+            let digest = sha256_of(path).await?;
             if wanted.sha256.is_none_or(|sha256| sha256 == digest) {
                 fs::remove_file(&partial).map_err(failed)?;
                 return Ok(digest);
@@ -213,7 +221,7 @@ impl Source<'_> {
             attempts = if after >= before + PROGRESS { 1 } else { attempts + 1 };
             self.pause(e, attempts).await?;
         }
-        let found = sha256_of(partial)?;
+        let found = sha256_of(partial).await?;
         match wanted.sha256 {
             Some(sha256) if sha256 != found => {
                 Err(DownloadError::Content { url: wanted.url.to_owned(), expected: sha256.to_owned(), found })
@@ -276,7 +284,7 @@ impl Source<'_> {
                 return Err(DownloadError::TooLarge { url, largest });
             }
             file.write_all(&bytes).map_err(failed)?;
-            (self.follower)(Course { what: wanted.what, done, total });
+            (self.follower)(Course { what: wanted.what, url: wanted.url, done, total });
             if since.elapsed() >= period {
                 if done - mark < least {
                     return Err(DownloadError::Slow { url });
@@ -312,9 +320,10 @@ fn length(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// The SHA-256 of a file, in hexadecimal digits.
-pub(crate) fn sha256_of(path: &Path) -> Result<String, DownloadError> {
-    let hash = || -> io::Result<String> {
-        let (mut file, mut hash, mut part) = (File::open(path)?, Sha256::new(), vec![0; 1 << 20]);
+pub(crate) async fn sha256_of(path: &Path) -> Result<String, DownloadError> {
+    let file = File::open(path);
+    let hash = move || -> io::Result<String> {
+        let (mut file, mut hash, mut part) = (file?, Sha256::new(), vec![0; 1 << 16]);
         loop {
             match file.read(&mut part)? {
                 0 => return Ok(hexadecimal(&hash.finalize())),
@@ -322,7 +331,7 @@ pub(crate) fn sha256_of(path: &Path) -> Result<String, DownloadError> {
             }
         }
     };
-    hash().map_err(|e| DownloadError::file(path, e))
+    on_thread(hash).await.map_err(|e| DownloadError::file(path, e))
 }
 
 pub(crate) fn sha256(bytes: &[u8]) -> String {

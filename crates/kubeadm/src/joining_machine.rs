@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster::kube::{ApiError, Client, ObjectPath};
-use downloads::{Mirrors, Patience, Source, processors};
+use downloads::{Mirrors, Patience, Source, TransferQueue, processors};
 use host::facts::architecture;
 use host::{Diagnostic, Observe};
 use serde_json::{Value, json};
@@ -103,8 +103,14 @@ async fn without_image(context: Context<'_>, daemon_sets: &[Value], name: &str) 
     let proxies = |host: &str, port: u16| context.proxy_for(host, port);
     let mirrors = Mirrors::default();
     let patience = Patience { answer: REGISTRY_TIMEOUT, attempts: 1, ..Patience::USUAL };
-    let source =
-        Source { proxies: &proxies, mirrors: &mirrors, patience, follower: &|_| {}, pauses: &|_, _| {} };
+    let source = Source {
+        proxies: &proxies,
+        mirrors: &mirrors,
+        patience,
+        queue: &TransferQueue::default(),
+        follower: &|_| {},
+        pauses: &|_, _| {},
+    };
     let mut without = Vec::new();
     for (daemon_set, images) in candidates(daemon_sets, name) {
         let mut is_without = images.is_empty();

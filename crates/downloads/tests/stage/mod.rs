@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use downloads::pinned::Pins;
-use downloads::{DownloadError, Mirrors, Patience, Source, Trust, fetch_image, fetch_program};
+use downloads::{DownloadError, Mirrors, Patience, Source, TransferQueue, Trust, fetch_image, fetch_program};
 use server::{Reply, Server, Site};
 use sigstore::{Occasion, Sigstore};
 use site::{IMAGES, PROGRAMS};
@@ -77,6 +77,7 @@ impl Stage {
             proxies: &|_, _| None,
             mirrors: &mirrors,
             patience: PATIENT,
+            queue: &TransferQueue::default(),
             follower: &|_| (),
             pauses: &|_, pause| self.pauses.borrow_mut().push(pause),
         };

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use downloads::pinned::Pins;
-use downloads::{DownloadError, Mirrors, Patience, Source, Store, Trust};
+use downloads::{DownloadError, Mirrors, Patience, Source, Store, TransferQueue, Trust};
 use host::Diagnostic;
 use kubeadm::Context;
 
@@ -65,6 +65,7 @@ impl Downloader<'_> {
             proxies: &proxies,
             mirrors: &mirrors,
             patience: Patience::USUAL,
+            queue: &TransferQueue::default(),
             follower: &follower,
             pauses: &pauses,
         };

@@ -1,6 +1,6 @@
 //! Downloads and verifies the contents of a bundle as the projects publish them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,9 +9,11 @@ use cluster::api::v1beta4::ClusterConfiguration;
 use cluster::api::version::KubernetesVersion;
 use downloads::pinned::{self, CNI_PLUGINS, OF_WINDOWS, RUNC};
 use downloads::{
-    DownloadError, Evidence, Image, KnownFile, Patience, Signed, Source, Store, fetch_image, fetch_program,
-    newest_patch, unpack,
+    DownloadError, Evidence, Image, KnownFile, Patience, Program, Signed, Source, Store, Trust, fetch_image,
+    fetch_program, newest_patch, unpack,
 };
+use futures_util::future::{try_join_all, try_join3};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use host::facts::architecture;
 use jiff::Timestamp;
 use kubeadm::Context;
@@ -34,6 +36,8 @@ const ETCD_PROGRAMS: [&str; 2] = ["usr/local/bin/etcdctl", "usr/local/bin/etcdut
 const FIRST_ANSWER: Patience = Patience { answer: Duration::from_secs(5), attempts: 2, ..Patience::USUAL };
 /// The server that names the newest release.
 const KUBERNETES: &str = "dl.k8s.io";
+/// At most this many images are looked up and downloaded at once.
+const PARALLEL_IMAGES: usize = 8;
 
 /// A release that has been downloaded.
 pub struct Published {
@@ -196,47 +200,19 @@ struct All<'a> {
 
 impl All<'_> {
     async fn fetch(&self, wanted: Wanted<'_>) -> Result<Fetched, Failure> {
-        let Wanted { version, architecture, programs, unsigned, containerd } = wanted;
-        let Downloader { source, pins, tell, .. } = self.downloader;
-        let failed = |e: DownloadError| self.advice.explain(&e);
-        let trust = self.downloader.requires_signatures.then_some(&self.downloader.trust);
+        let programs = try_join_all(wanted.programs.iter().map(|name| self.program(name, wanted)));
+        let (programs, others, (images, etcd)) =
+            try_join3(programs, self.other_projects(wanted), self.images(wanted)).await?;
         let mut evidence = Vec::new();
         let mut signed = None;
         let mut kubernetes = Vec::new();
-        for name in programs {
-            let program = fetch_program(source, trust, self.store, name, (version, architecture))
-                .await
-                .map_err(failed)?;
-            tell(&format!("{name} {}", proof(program.proof.as_ref())));
+        for (name, program) in wanted.programs.iter().zip(programs) {
             if let Some((proof, when)) = program.proof {
                 evidence.push(((*name).to_owned(), proof));
                 signed = Some(when);
             }
             kubernetes.push(program.file);
         }
-        let mut others = Vec::new();
-        let (projects, references) = if architecture == windows::ARCHITECTURE {
-            (OF_WINDOWS.to_vec(), Vec::new())
-        } else {
-            others.push(containerd::for_bundle(self.downloader, self.store, containerd, architecture).await?);
-            (vec![&RUNC, &CNI_PLUGINS], self.references(version).await?)
-        };
-        for project in projects {
-            let fetched = pinned::fetch(source, self.store, project, pins, architecture).await;
-            others.push(fetched.map_err(failed)?);
-        }
-        let mut images = Vec::new();
-        let others_once = unsigned.iter().filter(|it| !references.iter().any(|own| own == *it));
-        let others_once: Vec<_> = others_once.map(|reference| ((*reference).to_owned(), None)).collect();
-        let of_kubernetes = references.into_iter().map(|reference| (reference, trust));
-        for (reference, trust) in of_kubernetes.chain(others_once) {
-            let image = fetch_image(source, trust, pins, self.store, &reference, architecture)
-                .await
-                .map_err(failed)?;
-            tell(&format!("{reference} {}", proof(image.proof.as_ref())));
-            images.push(image);
-        }
-        let etcd = self.etcd_programs(&images)?;
         let files = kubernetes.iter().chain(others.iter().flatten()).chain(&etcd);
         let digests = files.map(|file| (file.path.clone(), file.sha256.clone())).collect();
         // Only releases for Linux have these directories. Programs for Windows are found by their names.
@@ -256,6 +232,64 @@ impl All<'_> {
         Ok(Fetched { programs, digests, images, evidence, signed })
     }
 
+    fn trust(&self) -> Option<&Trust> {
+        self.downloader.requires_signatures.then_some(&self.downloader.trust)
+    }
+
+    async fn program(&self, name: &str, wanted: Wanted<'_>) -> Result<Program, Failure> {
+        let Downloader { source, tell, .. } = self.downloader;
+        let fetched =
+            fetch_program(source, self.trust(), self.store, name, (wanted.version, wanted.architecture))
+                .await;
+        let program = fetched.map_err(|e| self.advice.explain(&e))?;
+        tell(&format!("{name} {}", proof(program.proof.as_ref())));
+        Ok(program)
+    }
+
+    /// The binaries of each project. For Linux, the projects are containerd, runc and the CNI plugins.
+    async fn other_projects(&self, wanted: Wanted<'_>) -> Result<Vec<Vec<KnownFile>>, Failure> {
+        let Downloader { source, pins, .. } = self.downloader;
+        let fetch = async |project| {
+            let fetched = pinned::fetch(source, self.store, project, pins, wanted.architecture).await;
+            fetched.map_err(|e| self.advice.explain(&e))
+        };
+        if wanted.architecture == windows::ARCHITECTURE {
+            return try_join_all(OF_WINDOWS.map(fetch)).await;
+        }
+        let containerd =
+            containerd::for_bundle(self.downloader, self.store, wanted.containerd, wanted.architecture);
+        let (containerd, runc, plugins) = try_join3(containerd, fetch(&RUNC), fetch(&CNI_PLUGINS)).await?;
+        Ok(vec![containerd, runc, plugins])
+    }
+
+    /// All images, and the tools from the image of etcd.
+    async fn images(&self, wanted: Wanted<'_>) -> Result<(Vec<Image>, Vec<KnownFile>), Failure> {
+        if wanted.architecture == windows::ARCHITECTURE {
+            return Ok(Default::default());
+        }
+        let Downloader { source, pins, tell, .. } = self.downloader;
+        let own = self.references(wanted.version).await?;
+        let unsigned: BTreeSet<&str> =
+            wanted.unsigned.iter().copied().filter(|it| own.iter().all(|own| own != it)).collect();
+        let references =
+            own.iter().map(|it| (it.as_str(), true)).chain(unsigned.into_iter().map(|it| (it, false)));
+        let downloads = references.map(async |(reference, is_own)| {
+            let trust = self.trust().filter(|_| is_own);
+            let fetched = fetch_image(source, trust, pins, self.store, reference, wanted.architecture).await;
+            let image = fetched.map_err(|e| self.advice.explain(&e))?;
+            tell(&format!("{reference} {}", proof(image.proof.as_ref())));
+            let tools = if is_own && reference.contains("/etcd:") {
+                etcd_programs(&image).await?
+            } else {
+                Vec::new()
+            };
+            Ok::<_, Failure>((image, tools))
+        });
+        let (images, tools): (_, Vec<_>) =
+            stream::iter(downloads).buffered(PARALLEL_IMAGES).try_collect().await?;
+        Ok((images, tools.concat()))
+    }
+
     /// The images that `init` needs for this version.
     async fn references(&self, version: &str) -> Result<Vec<String>, Failure> {
         let cluster = ClusterConfiguration { kubernetes_version: version.to_owned(), ..Default::default() };
@@ -264,25 +298,22 @@ impl All<'_> {
         let context = Context { release: context.release_for(version), ..context };
         list(context, ImagesRequest { config: None, flags }).await.map_err(|e| Failure::of(&e))
     }
+}
 
-    fn etcd_programs(&self, images: &[Image]) -> Result<Vec<KnownFile>, Failure> {
-        let Some(etcd) = images.iter().find(|image| image.reference.contains("/etcd:")) else {
-            return Ok(Vec::new());
-        };
-        let directory = etcd.archive.path.with_extension("programs");
-        let (mut missing, mut programs) = (ETCD_PROGRAMS.to_vec(), Vec::new());
-        for layer in etcd.layers.iter().rev() {
-            for (name, program) in unpack(layer, &missing, &directory).map_err(|e| Failure::of(&e))? {
-                missing.retain(|missing| *missing != name);
-                programs.push(program);
-            }
+async fn etcd_programs(etcd: &Image) -> Result<Vec<KnownFile>, Failure> {
+    let directory = etcd.archive.path.with_extension("programs");
+    let (mut missing, mut programs) = (ETCD_PROGRAMS.to_vec(), Vec::new());
+    for layer in etcd.layers.iter().rev() {
+        for (name, program) in unpack(layer, &missing, &directory).await.map_err(|e| Failure::of(&e))? {
+            missing.retain(|missing| *missing != name);
+            programs.push(program);
         }
-        match missing[..] {
-            [] => Ok(programs),
-            [name, ..] => {
-                let reason = format!("it has no {name}");
-                Err(Failure::of(&DownloadError::Form { url: etcd.reference.clone(), reason }))
-            }
+    }
+    match missing[..] {
+        [] => Ok(programs),
+        [name, ..] => {
+            let reason = format!("it has no {name}");
+            Err(Failure::of(&DownloadError::Form { url: etcd.reference.clone(), reason }))
         }
     }
 }

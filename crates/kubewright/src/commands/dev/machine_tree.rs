@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use dev::components::{self, Debian};
-use downloads::{DownloadError, FileRequest, Mirrors, Patience, Source};
+use downloads::{DownloadError, FileRequest, Mirrors, Patience, Source, TransferQueue};
 
 use super::error::DevError;
 use crate::cli::names;
@@ -48,6 +48,7 @@ async fn download(command: &Command<'_>, url: &str, file: &Path) -> Result<(), D
         proxies: &proxies,
         mirrors: &Mirrors::default(),
         patience: Patience::USUAL,
+        queue: &TransferQueue::default(),
         follower: &|_| (),
         pauses: &|_, _| (),
     };
