@@ -19,7 +19,7 @@ use lifecycle::node::reach::{Port, Reach, Target};
 use crate::FleetError;
 use crate::agent::{HEARTBEAT_TIMEOUT, Question};
 use crate::connection::{Connection, Upload};
-use crate::file::{ClusterFile, HostSpec, Ssh, State, own_notation};
+use crate::file::{ClusterFile, HostSpec, Role, Ssh, State, own_notation};
 use crate::parallel::in_parallel;
 use crate::plan::{Edited, FleetState, Plan, member};
 use crate::programs::Programs;
@@ -320,6 +320,20 @@ impl<'a> Fleet<'a> {
             result.err().map(|error| (connection.name.clone(), error))
         };
         in_parallel(&connections, PARALLEL_QUERIES, run).into_iter().flatten().collect()
+    }
+
+    /// Like [`Self::execute`], on one host at a time, control-plane nodes first. Returns the first failure, which ends the run.
+    pub fn execute_serially(
+        &self,
+        words: &[String],
+        line: impl Fn(&str, &str) + Sync,
+    ) -> Option<(String, FleetError)> {
+        let mut hosts = Vec::from_iter(&self.file.hosts);
+        hosts.sort_by_key(|host| host.role != Role::ControlPlane);
+        hosts.into_iter().filter_map(|host| self.connections.get(&host.name)).find_map(|connection| {
+            let error = connection.execute(words, |text| line(&connection.name, text)).err()?;
+            Some((connection.name.clone(), error))
+        })
     }
 
     /// The `status -o json` of each host.

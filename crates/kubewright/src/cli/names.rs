@@ -245,6 +245,7 @@ names! {
     GROUPS: [String] = "groups",
     EXCEPT: [String] = "except",
     HOSTS: [String] = "hosts",
+    SERIAL: bool = "serial",
     IGNORE_PREFLIGHT_ERRORS: [String] = "ignore-preflight-errors",
     MIRROR: [String] = "mirror",
     ONLY: [String] = "only",

@@ -146,11 +146,16 @@ the address of that node instead. Whoever has it may do everything in the cluste
         )
         .example("  {program} cluster kubeconfig cluster.yaml >admin.conf && chmod 600 admin.conf");
 
+const SERIAL: Flag = Flag::switch(
+    "serial",
+    "Run on one host at a time, control-plane nodes first, and stop at the first failure. Run nothing if a host is unreachable.",
+);
+
 const EXEC: Command = Command::run(
     Task::Cluster(Cluster::Exec),
     "exec file -- command...",
     "Run a command on all hosts, as root",
-    &[&[HOSTS]],
+    &[&[HOSTS, SERIAL]],
 )
 .takes(Positionals::AtLeast(1))
 .example(

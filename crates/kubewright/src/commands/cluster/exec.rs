@@ -27,7 +27,17 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let unreached = arrival.errors.into_iter().map(|(host, error)| (host.name.clone(), error));
     let mut failed: Vec<(String, FleetError)> = unreached.collect();
     let line = |host: &str, text: &str| render::print(&format!("{host:width$}  {text}\n"));
-    failed.extend(arrival.fleet.execute(words, line));
+    let help = if !command.invocation.flags.bool(names::SERIAL) {
+        failed.extend(arrival.fleet.execute(words, line));
+        None
+    } else if failed.is_empty() {
+        failed.extend(arrival.fleet.execute_serially(words, line));
+        Some(
+            "the command has not run on the hosts after that one; fix the cause, and choose the remaining hosts with --hosts",
+        )
+    } else {
+        Some("the command has run on no host; to leave out unreachable hosts, choose the others with --hosts")
+    };
     if failed.is_empty() {
         return Ok(());
     }
@@ -39,5 +49,5 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let names: Vec<&str> = failed.iter().map(|(host, _)| host.as_str()).collect();
     let message =
         format!("the command failed on {} of {} hosts: {}", failed.len(), file.hosts.len(), names.join(", "));
-    Err(Failure::plain(Code("cluster.exec"), message, None))
+    Err(Failure::plain(Code("cluster.exec"), message, help.map(Into::into)))
 }
