@@ -89,8 +89,13 @@ impl Fleet<'_> {
             return if is_older { self.upgrade_runtime(site, bundle) } else { Ok(()) };
         }
         let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        site.operate(&["node", "prepare", "--bundle", &path, "--digest", &bundle.digest], &[])?;
+        self.run_node_prepare(site, &["--bundle", &path, "--digest", &bundle.digest])?;
         site.connection.forget_file(&path)
+    }
+
+    fn run_node_prepare(&self, site: Site<'_>, flags: &[&str]) -> Result<(), FleetError> {
+        let ipv6 = self.file.has_ipv6_range().then_some("--ipv6");
+        site.operate(&[&["node", "prepare"], flags, ipv6.as_slice()].concat(), &[]).map(drop)
     }
 
     fn install_packages(&self, site: Site<'_>) -> Result<(), FleetError> {
@@ -99,8 +104,7 @@ impl Fleet<'_> {
         let key = key
             .map(|key| site.connection.bring_file(REPOSITORY_KEY, &Upload::new(&key.path)?))
             .transpose()?;
-        let mut words =
-            vec!["node", "prepare", "--packages", "--kubernetes-version", &self.file.kubernetes_version];
+        let mut words = vec!["--packages", "--kubernetes-version", &self.file.kubernetes_version];
         words.extend(
             packages
                 .iter()
@@ -108,7 +112,7 @@ impl Fleet<'_> {
                 .flat_map(|address| ["--repository", address]),
         );
         words.extend(key.iter().flat_map(|path| ["--repository-key", path]));
-        site.operate(&words, &[])?;
+        self.run_node_prepare(site, &words)?;
         key.map_or(Ok(()), |path| site.connection.forget_file(&path))
     }
 

@@ -54,6 +54,15 @@ impl ClusterFile {
         self.hosts.iter().filter(|host| host.state == State::Present).count() + further
     }
 
+    /// Whether Pods or Services get IPv6 addresses, so that hosts must forward IPv6.
+    pub(crate) fn has_ipv6_range(&self) -> bool {
+        let mut ranges = self
+            .kubeadm
+            .iter()
+            .flat_map(|document| ["podSubnet", "serviceSubnet"].map(|field| &document["networking"][field]));
+        ranges.any(|range| range.as_str().is_some_and(|range| range.contains(':')))
+    }
+
     /// The Pod range that a new cluster gets.
     fn pod_range(&self) -> Option<PodRange> {
         let configuration = self.kubeadm.iter().find(|document| document["kind"] == "ClusterConfiguration");
