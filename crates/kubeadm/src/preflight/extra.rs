@@ -21,7 +21,7 @@ use super::port::foreign_address;
 use super::refused::{self, Refused};
 use super::runtime::RuntimeAnswers;
 use super::unworkable::{self, Unworkable};
-use super::{View, etcd_health};
+use super::{View, etcd_health, kube_proxy};
 use crate::config::load::own_addresses;
 use crate::context::finding::Problem;
 use crate::context::rule::Rule;
@@ -62,6 +62,8 @@ pub enum Extra {
     EtcdHealth,
     /// The kubelet is started with the flags that `init` and `join` write.
     KubeletFlags,
+    /// The kernel is new enough for kube-proxy's mode nftables.
+    NftablesKernel,
     /// The configuration can work.
     Unworkable(Unworkable),
     /// Each component of the node accepts its settings.
@@ -96,6 +98,7 @@ kinds! {
         LaterVersion: "LaterVersion", Code("preflight.later-version");
         EtcdHealth: "ExternalEtcdHealth", Code("preflight.external-etcd-health");
         KubeletFlags: "KubeletFlags", Code("preflight.kubelet-flags");
+        NftablesKernel: "NftablesKernel", Code("preflight.nftables-kernel");
         Refused: "RefusedSettings", Code("preflight.refused-settings");
         Combination: "ArgumentCombination", Code("preflight.argument-combination");
         AnonymousPaths: "AnonymousPaths", Code("preflight.anonymous-paths");
@@ -131,7 +134,8 @@ pub fn init(config: &InitConfiguration, rule: Rule) -> Vec<Check> {
     let extras = driver.into_iter().chain(overlaps).chain(unmounted_paths(config)).chain(later).chain(etcd);
     let own = matches!(config.cluster.etcd, Etcd::Local(_))
         .then(|| Extra::OwnAddress { address: config.local_api_endpoint.advertise_address.clone() });
-    let extras = extras.chain(signing).chain(other_family(config)).chain(own);
+    let nftables = (kube_proxy::mode(config) == Some(kube_proxy::NFTABLES)).then_some(Extra::NftablesKernel);
+    let extras = extras.chain(signing).chain(other_family(config)).chain(own).chain(nftables);
     let configuration = of_configuration(config).into_iter();
     configuration.chain(extras.map(Check::Extra)).chain([Check::Extra(Extra::KubeletFlags)]).collect()
 }
@@ -211,6 +215,10 @@ fn unmounted_arguments<'a>(component: &'a ControlPlaneComponent, certificates: &
 pub(super) fn check(view: &View<'_>, extra: &Extra) -> Vec<Problem> {
     let found = match extra {
         Extra::EtcdHealth => return etcd_health::check(view.etcd_status),
+        Extra::NftablesKernel => {
+            // `SystemVerification` reports facts that cannot be read.
+            view.host.facts().ok().and_then(|facts| kube_proxy::check_nftables(facts.kernel_release.trim()))
+        }
         Extra::KubeletFlags => check_kubelet_flags(view),
         Extra::CgroupDriver { configured } => check_cgroup_driver(view.runtime, configured),
         Extra::RouteOverlap { field, subnet } => check_overlap(view, field, subnet),

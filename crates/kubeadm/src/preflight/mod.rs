@@ -14,6 +14,7 @@ pub mod etcd_health;
 pub mod external_etcd;
 pub mod extra;
 pub mod image_pull;
+pub mod kube_proxy;
 pub mod names;
 pub mod objection;
 pub mod patch_contents;

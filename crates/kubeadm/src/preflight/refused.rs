@@ -17,6 +17,7 @@ use serde_json::Value;
 
 use super::check::Check;
 use super::extra::Extra;
+use super::kube_proxy;
 use crate::context::finding::Problem;
 
 const KUBELET: &str = "kubelet";
@@ -51,6 +52,7 @@ pub fn checks(config: &InitConfiguration) -> Vec<Check> {
         let gates = document.get("featureGates").and_then(Value::as_object).into_iter().flatten();
         found.extend(gates.filter_map(|(name, value)| gate(program, place, name, value.as_bool()?, minor)));
     }
+    found.extend(kube_proxy::refused_mode(config));
     as_checks(found)
 }
 

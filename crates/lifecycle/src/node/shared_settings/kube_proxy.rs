@@ -10,6 +10,7 @@ use cluster::kube::{ApiError, Client, ObjectPath};
 use kubeadm::Context;
 use kubeadm::network::{has_failed, trouble};
 use kubeadm::observed::node_object::{is_ready, is_windows};
+use kubeadm::preflight::kube_proxy::is_too_old_for_nftables;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -20,8 +21,6 @@ const NAME: &str = "kube-proxy";
 const TRIAL: &str = "kubewright-kube-proxy-trial";
 /// Holds the DaemonSet's own update strategy during a trial.
 const STRATEGY: &str = "kubewright.dev/strategy-before-trial";
-/// The oldest kernel for the mode nftables.
-const NFTABLES_KERNEL: [u64; 2] = [5, 13];
 /// The port of the trial's Service, which leads to the API servers.
 pub const TRIAL_PORT: u16 = 443;
 
@@ -84,9 +83,7 @@ async fn with_old_kernel(client: &Client, settings: &str) -> Result<Vec<String>,
     }
     let old = |node: Value| {
         let kernel = node["status"]["nodeInfo"]["kernelVersion"].as_str()?;
-        let numbers: Vec<u64> =
-            kernel.split(|c: char| !c.is_ascii_digit()).map_while(|number| number.parse().ok()).collect();
-        (!is_windows(&node) && numbers.as_slice() < NFTABLES_KERNEL.as_slice())
+        (!is_windows(&node) && is_too_old_for_nftables(kernel))
             .then(|| format!("{} ({kernel})", node["metadata"]["name"].as_str().unwrap_or_default()))
     };
     client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, old).await
