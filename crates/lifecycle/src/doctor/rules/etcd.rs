@@ -142,7 +142,7 @@ fn alarms(look: &Look<'_>) -> Vec<Fault> {
                 .inspect("compare the members", STATUS)
                 .decide("replace the member whose data differs, or restore a snapshot"),
             None => Fault::cause(Part::Etcd, code, alarm.to_string())
-                .repair("free the unused space", "kubewright etcd defrag")
+                .repair("free the unused space", "kubewright etcd defrag --compact")
                 .repair("then allow writes again", DISARM),
         }
     };
