@@ -29,7 +29,7 @@ impl Processor {
     /// How to get the build for this processor.
     fn help(&self, directory: &Path) -> String {
         format!(
-            "take the binary out of kubewright-{VERSION}-linux-{}.tar.gz, and save it as {}",
+            "take the binary out of kubewright-v{VERSION}-linux-{}.tar.gz, and save it as {}",
             self.name,
             self.path_in(directory).display()
         )

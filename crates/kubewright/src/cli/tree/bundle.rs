@@ -65,8 +65,8 @@ const CREATE: Command = Command::run(
     r#"Creates a bundle. The same contents always give an identical file.
 
 What is downloaded must be signed by the Kubernetes release team, and its signatures become part of the bundle, so that 'bundle
-verify' can check them without network access. containerd, runc and the network plugins must have the SHA-256 that this binary
-knows. An interrupted download is resumed.
+verify' can check them without network access. containerd must have a signed provenance. runc and the CNI plugins must have the
+SHA-256 that this binary knows. An interrupted download is resumed.
 
 If the download servers cannot be reached, what you get must not depend on who keeps them from you. Without --source, the command
 asks before it compiles. In a script, it fails, so add --yes or --source modules there. Only a machine that has compiled this release

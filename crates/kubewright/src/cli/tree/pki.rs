@@ -21,7 +21,7 @@ names and usages, where they belong, and which component reads them. "{program} 
 Without --config, the command uses the configuration of the cluster that this node belongs to, or else the defaults."#,
             )
             .example(
-                r#"  {program} pki plan --config cluster.yaml
+                r#"  {program} pki plan --config kubeadm.yaml
 
   # All names that the certificate of the API server needs
   {program} pki plan -o jsonpath='{.entries[?(@.name=="apiserver")].alternativeNames}'"#,
@@ -38,7 +38,7 @@ this node.
 
 Exit status: 0 if the cluster works with these files, 9 if "{program} init" still has to create some, 6 if some are wrong."#,
             )
-            .example("  {program} pki verify /root/k8s/pki --config cluster.yaml"),
+            .example("  {program} pki verify /root/k8s/pki --config kubeadm.yaml"),
     ],
 )
 .offered(OURS);
