@@ -9,7 +9,7 @@ use crate::error::Error;
 const BUILD: [&str; 5] =
     ["build", "--release", "--package=kubewright", "--locked", "--message-format=json-render-diagnostics"];
 
-/// Builds the program of this tree as it is shipped, and returns where it is.
+/// Builds the program of this tree with optimization, and returns where it is.
 pub fn build() -> Result<PathBuf, Error> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let failed = |source| Error::Build { source };

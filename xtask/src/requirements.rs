@@ -71,7 +71,7 @@ fn has_claim_passed(name: &str) -> Result<bool, Error> {
     let mut claims = ScenarioVerdict::load(&Scenario::named(scenario)?)?.claims;
     claims.retain(|claim| claim.text.starts_with(beginning));
     match &claims[..] {
-        [claim] => Ok(claim.outcome == ClaimOutcome::Passed),
+        [claim] => Ok(claim.outcome == ClaimOutcome::Passed && !claim.resumed),
         _ => Err(Error::Scenario {
             fact: format!("{name:?} names one claim"),
             found: claims.len().to_string(),

@@ -80,6 +80,8 @@ mod tests {
         let mut host = FakeHost::ready();
         check(&host, "10.96.0.0/12", "10.244.0.0/16");
         check(&host, "10.244.0.0/15,fd00:10:96::/112", "10.246.0.0/16,fd00:10:244::/56");
+        host.routes = vec![(([10, 244, 7, 0].into(), 24), "eth0")];
+        check(&host, "10.96.0.0/12", "10.245.0.0/16");
         let command = "[kube-controller-manager, --cluster-cidr=10.9.0.0/16]";
         let manifest = format!("spec: {{containers: [{{command: {command}}}]}}\n");
         host.file("/etc/kubernetes/manifests/kube-controller-manager.yaml", manifest);

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use super::super::meaning::Reader;
+use super::super::meaning::{Reader, UNDECODABLE};
 
 pub fn render(object: &Value, reader: &Reader) -> String {
     let mut text = String::new();
@@ -49,10 +49,10 @@ fn render_field(text: &mut String, depth: usize, name: &str, value: &Value) {
 }
 
 fn decode(encoded: &str, reader: &Reader) -> String {
-    let Ok(bytes) = STANDARD.decode(encoded) else { return format!("(not in base64) {encoded}") };
+    let Ok(bytes) = STANDARD.decode(encoded) else { return format!("{UNDECODABLE} {encoded}") };
     if let Some(opened) = reader.open(&bytes) {
         return format!("(sealed)\n{opened}");
     }
     let length = bytes.len();
-    String::from_utf8(bytes).unwrap_or_else(|_| format!("(sealed with an unknown key, {length} bytes)"))
+    String::from_utf8(bytes).unwrap_or_else(|_| format!("{UNDECODABLE} {length} bytes"))
 }

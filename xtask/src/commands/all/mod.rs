@@ -35,6 +35,7 @@ pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST, PART, PROGR
 
 fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let (mut plans, progress, mut failed) = (Plan::read()?, Progress::begin(), Vec::new());
+    let given = arguments.text(PROGRAM.name).map(|path| copy_aside(Path::new(path))).transpose()?;
     for campaign in arguments.parts(CAMPAIGNS, |it| it.name)? {
         let plan = plans.remove(campaign.name).unwrap_or_default();
         if plan.only_if_named && arguments.words.is_empty() {
@@ -58,7 +59,7 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 changes.is_empty() && build::is_same_program(&["HEAD"]),
                 &changes,
             )?;
-            let program = program_for(campaign, &arguments, plan.needs_failpoints(&part))?;
+            let program = program_for(campaign, given.as_deref(), plan.needs_failpoints(&part))?;
             let part = Part {
                 sample: !plan.parts(false).contains(&part),
                 ..run_part(campaign, part, program.as_deref())?
@@ -86,12 +87,28 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 /// The build that a part tests. `None` if its campaign takes no `--program`.
 fn program_for(
     campaign: &Command,
-    arguments: &Arguments,
+    given: Option<&Path>,
     needs_failpoints: bool,
 ) -> Result<Option<PathBuf>, Error> {
-    let build =
-        || if needs_failpoints { build::for_this_machine(&["failpoints"]) } else { build::chosen(arguments) };
+    let build = || match given {
+        _ if needs_failpoints => copy_aside(&build::for_this_machine(&["failpoints"])?),
+        Some(program) => Ok(program.into()),
+        None => copy_aside(&build::for_this_machine(&[])?),
+    };
     campaign.accepts(&format!("{} FILE", PROGRAM.name)).then(build).transpose()
+}
+
+/// Copies a build of the present sources to a place of its own, because some campaigns build the packages again.
+fn copy_aside(program: &Path) -> Result<PathBuf, Error> {
+    let BuildIdentity { commit, sha256 } = BuildIdentity::of(program)?;
+    expect(
+        "the binary was built from the committed sources of this checkout",
+        build::is_same_program(&[&commit]),
+        &commit,
+    )?;
+    let copy = in_tree(&format!("target/tested/{sha256}/kubewright"));
+    answer(process::Command::new("install").args(["-D", "--compare"]).arg(program).arg(&copy))?;
+    Ok(copy)
 }
 
 /// Whether the latest run of each part of a campaign has passed. A sample counts only against that.

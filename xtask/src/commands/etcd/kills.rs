@@ -20,7 +20,10 @@ pub fn run(stand: &Stand<'_>, every: usize) -> Result<(), Error> {
     let unbroken = restore(machine, None)?;
     expect("a snapshot is restored", unbroken.success(), &unbroken.both())?;
     let trace = String::from_utf8_lossy(&machine.read_file(TRACE)?).into_owned();
+    expect("the restore has recorded its changes", !trace.is_empty(), "an empty trace")?;
+    eventually(STEP_TIMEOUT, || Ok(cluster.kubectl(&["get", "configmap", "kept"])?))?;
     for (number, mutation) in (1..).zip(trace.lines()).step_by(every) {
+        cluster.kubectl(&["delete", "configmap", "kept"])?;
         let killed = restore(machine, Some(number))?;
         expect("the run is killed", killed.status == KILLED, &killed.both())?;
         let again = restore(machine, None)?;

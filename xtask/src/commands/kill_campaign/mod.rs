@@ -68,6 +68,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     ));
     let every = arguments.number("--every", 1_usize)?.max(1);
     let chosen: Vec<usize> = range(&arguments, counted)?.step_by(every).collect();
+    super::expect("at least one point is chosen", !chosen.is_empty(), &format!("{counted} points in all"))?;
     for number in &chosen {
         if !ledger.has_passed(*number) {
             visit(&arena, &unbroken, &mut ledger, *number, &mut tell)?;
