@@ -1,6 +1,7 @@
 //! `cargo xtask campaign together`: features after and in the middle of each other, on clusters with a past.
 
 mod browser;
+mod guide;
 mod play;
 mod scenario;
 mod verdict;
@@ -47,30 +48,37 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         }
     }
     let progress = Progress::begin();
-    let supplies = Supplies::provide(program, &Vec::from_iter(due.iter().map(|it| &it.needs)), &progress)?;
+    // What cannot be built for one cluster does not keep the others from running.
+    let mut clusters = Vec::new();
+    for scenarios in due.chunk_by(|one, next| one.cluster == next.cluster) {
+        let needs = Vec::from_iter(scenarios.first().map(|it| &it.needs));
+        let supplies = Supplies::provide(program.clone(), &needs, &progress).inspect_err(report);
+        has_passed &= supplies.is_ok();
+        clusters.extend(supplies.map(|supplies| (scenarios, supplies)));
+    }
     let options = Options {
         keep: arguments.has(KEEP.name),
         from: arguments.number(FROM.name, 0)?,
         verbose: arguments.has(VERBOSE.name),
     };
     // A failure ends the scenarios of its cluster, and leaves their further claims as not run.
-    let play = |scenarios: &[&Scenario]| {
+    let play = |scenarios: &[&Scenario], supplies: &Supplies| {
         let (is_resumed, mut cluster) = (options.from > 0, None);
         for scenario in scenarios.iter().filter(|_| !is_resumed) {
             ScenarioVerdict::not_run(scenario).save(scenario)?;
         }
         for scenario in scenarios {
             let mut verdict = ScenarioVerdict::load(scenario)?;
-            cluster = Some(scenario.play(&supplies, cluster, options, &progress, |claim, outcome| {
+            cluster = Some(scenario.play(supplies, cluster, options, &progress, |claim, outcome| {
                 verdict.note(claim, outcome, &build, is_resumed);
                 verdict.save(scenario)
             })?);
         }
         Ok(())
     };
-    let jobs = due.chunk_by(|one, next| one.cluster == next.cluster).map(|scenarios| {
+    let jobs = clusters.iter().map(|(scenarios, supplies)| {
         let load = scenarios.first().map_or(1, |it| it.needs.load());
-        Job::new(load, || play(scenarios).inspect_err(report).is_ok())
+        Job::new(load, || play(scenarios, supplies).inspect_err(report).is_ok())
     });
     let ends = jobs::run(jobs.collect());
     figures::publish()?;

@@ -4,6 +4,8 @@ use std::path::Path;
 
 use sha2::{Digest, Sha256};
 
+use super::guide::GuideBlocks;
+use crate::documents::{in_tree, read};
 use crate::error::Error;
 use crate::fixture::{Needs, PRELUDE};
 
@@ -114,22 +116,24 @@ impl Scenario {
             }
         };
         let mut claims = Vec::new();
+        let mut guide = GuideBlocks::default();
         for (number, line) in (1..).zip(text.lines()).skip(head.len()) {
-            add(&mut claims, number, line.trim())
-                .ok_or_else(|| malformed(format!("line {number}: {line}")))?;
+            if let Some(page) = line.strip_prefix("@ ") {
+                guide.require_end().map_err(malformed)?;
+                guide = GuideBlocks::parse(&read(&in_tree(page))?);
+            } else {
+                let step = guide.insert_into(line.trim()).map_err(malformed)?;
+                add(&mut claims, number, &step).ok_or_else(|| malformed(format!("line {number}: {line}")))?;
+            }
         }
+        guide.require_end().map_err(malformed)?;
         if claims.is_empty() || claims.iter().any(|claim| claim.steps.is_empty()) {
             return Err(malformed("no claim, or a claim without steps".into()));
         }
-        let scripts: String =
-            needs.guest_scripts()?.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
+        let scripts: String = needs.files()?.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
         let setup = short_digest(&format!("{needs:?}{PRELUDE}{scripts}"));
         Ok(Self { name: name.into(), cluster, needs, setup, claims })
     }
-}
-
-fn read(path: &Path) -> Result<String, Error> {
-    std::fs::read_to_string(path).map_err(|source| Error::File { path: path.into(), source })
 }
 
 /// Replaces a line `+ NAME` by the text of `shared/NAME.txt`.

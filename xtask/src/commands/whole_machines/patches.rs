@@ -57,7 +57,8 @@ pub fn kernel_and_cgroups(stage: &Stage<'_>) -> Result<(), Error> {
     stage.act("the plan before the move", || plan_names_worker(true));
 
     let section = GUIDE.lines().skip_while(|line| *line != "## Move a host to cgroup v2");
-    let moved = patch(&section.filter(|line| line.starts_with("    ")).collect::<Vec<_>>().join("\n"))?;
+    let block = section.skip_while(|line| *line != "```sh").skip(1).take_while(|line| *line != "```");
+    let moved = patch(&block.collect::<Vec<_>>().join("\n"))?;
     expect("the guide's command brings cgroup v2", moved.contains("cgroup2fs"), &moved)?;
     stage.act("the plan after the move", || plan_names_worker(false));
     worker::move_coredns(&trial)?;
