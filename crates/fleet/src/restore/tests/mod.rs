@@ -168,6 +168,16 @@ fn a_working_cluster_of_any_size_is_replaced_only_by_force() {
 }
 
 #[test]
+fn the_refusal_speaks_of_a_majority_only_if_there_are_several_members() {
+    for (size, healthy) in [(1, "its only voting member"), (3, "a majority of its 3 voting members")] {
+        let case = Case::working(size);
+        let seen = Observation { remains: &case.remains, backup: Some(&case.backup), elsewhere: &[] };
+        let refusal = decide(&case.file, seen, &case.wish).unwrap_err();
+        assert_eq!(refusal.to_string(), format!("etcd is working: {healthy} is healthy"));
+    }
+}
+
+#[test]
 fn newer_data_is_offered_at_any_size() {
     for size in SIZES {
         let mut case = Case::working(size).stopped().members(|member| member.revision = None);
@@ -242,7 +252,10 @@ fn a_cluster_that_has_just_taken_the_place_of_another_is_not_chosen() {
     let clusters: [(&str, &[u8]); 2] = [("former", &[1, 2]), ("ours", &[3])];
     case.wish.now = "2026-01-04T00:00:00Z".parse().unwrap();
     assert!(case.chosen(&clusters).unwrap_err().contains("--copy former/etcd-20260102T"));
-    case.wish.now = "2026-03-04T00:00:00Z".parse().unwrap();
+    assert_eq!(case.chosen(&[("ours", &[3])]).as_deref(), Ok("ours"));
+    case.wish.now = "2026-01-31T00:00:00Z".parse().unwrap();
+    assert!(case.chosen(&clusters).unwrap_err().contains("it is on the hosts now"));
+    case.wish.now = "2026-02-01T00:00:00Z".parse().unwrap();
     assert_eq!(case.chosen(&clusters).as_deref(), Ok("ours"));
 }
 
@@ -280,6 +293,8 @@ fn no_cluster_is_guessed() {
         help.contains("--copy ours/etcd-20260104T") && help.contains("--copy new/etcd-20260105T"),
         "{help}"
     );
+    assert!(help.contains("backups: 1); first give the file this clusterUID\n"), "{help}");
+    assert!(help.contains("backups: 2)\n"), "{help}");
     case.file.new_cluster_uids.push("new".into());
     assert!(case.chosen(&[("ours", &[2, 4])]).is_err());
     (case.file.cluster_uid, case.file.new_cluster_uids) = (None, Vec::new());
@@ -301,6 +316,36 @@ fn a_run_that_has_replaced_the_data_only_goes_forward() {
     let mut other = Case::working(1).interrupted(true);
     other.wish.copy = Some("older".into());
     assert_eq!(other.steps(Choice::Open), Err("etcd.has-quorum"));
+}
+
+#[test]
+fn the_data_goes_to_the_host_that_an_interrupted_run_has_chosen() {
+    let mut case = Case::working(3);
+    case.notes("cp2").record = Some(RestoreRecord::default());
+    assert_eq!(case.decide(Choice::Force).unwrap().data, Data::Copy(Some("cp2".into())));
+}
+
+#[test]
+fn only_a_run_that_began_on_empty_hosts_resumes_with_another_ca_than_the_files() {
+    let mut case = Case::working(1).interrupted(true);
+    case.file.ca_cert_hash = Some(OTHER_CA.into());
+    assert_eq!(case.steps(Choice::Open), Err("cluster.unfit"));
+    case.notes("cp1").record.as_mut().unwrap().is_founding = true;
+    assert_eq!(case.decide(Choice::Open).unwrap().data, Data::Restored("cp1".into()));
+}
+
+#[test]
+fn a_run_that_has_restored_an_external_etcd_needs_its_backup_until_it_has_cleaned_up() {
+    for (backup, is_cleaned, is_needed) in
+        [(Some("ours/newest"), false, true), (Some("ours/newest"), true, false), (None, false, false)]
+    {
+        let mut case = Case::working(1);
+        let record = RestoreRecord { backup: backup.map(String::from), is_cleaned, ..Default::default() };
+        let restore = RestoreNotes { record: Some(record), is_replaced: true, ..Default::default() };
+        case.remains.etcd_hosts.insert("etcd1".into(), (HostFacts { restore, ..Default::default() }, 0));
+        case.remains.members[0].0 = "etcd1".into();
+        assert_eq!(needs_backup(&case.file, &case.remains, &case.wish), is_needed, "{backup:?} {is_cleaned}");
+    }
 }
 
 #[test]
@@ -376,6 +421,9 @@ fn only_the_hosts_of_the_original_take_over_by_themselves() {
         [true, true, false, false].map(Ok)
     );
     assert_eq!(takes_over(&moved, BackupWish::TakeOver), Ok(true));
+    let mut with_worker = moved;
+    with_worker.remains.hosts.insert("w1".into(), living.remains.hosts["w1"].clone());
+    assert_eq!(takes_over(&with_worker, BackupWish::Open), Ok(true));
     assert_eq!(takes_over(&in_place, BackupWish::Practice), Ok(false));
     assert_eq!(takes_over(&living, BackupWish::Practice), Err("cluster.unfit"));
 }
@@ -392,5 +440,6 @@ fn a_practice_run_does_not_use_the_endpoint_of_the_original() {
     ] {
         case.backup.documents = vec![serde_json::json!({ "controlPlaneEndpoint": endpoint })];
         assert_eq!(case.decide(Choice::Open).is_ok(), is_safe, "{endpoint}");
+        assert!(case.decide(Choice::Force).is_ok(), "{endpoint}");
     }
 }

@@ -36,6 +36,9 @@ fn what_was_mended_is_taken_back() {
         roll_back(context, NodeState::Broken).unwrap()
     });
     assert_eq!(told.len(), 4, "{told:?}");
+    assert_eq!(told[2..], [format!("restored {OWN}"), format!("restored {COPY}")]);
+    let info = host.info(Path::new(OWN)).unwrap().unwrap();
+    assert_eq!((info.uid, info.gid, info.mode), (1000, 1000, 0o600));
     let read = |path: &str| host.read(Path::new(path)).unwrap();
     assert_eq!((read(COPY), read(OWN)), (Some(b"kind: Pod".to_vec()), Some(b"old".to_vec())));
     assert_eq!(read(PARAMETERS), None);
@@ -125,6 +128,20 @@ fn what_others_have_written_since_is_kept() {
         let read = |path: &str| context.host.read(Path::new(path)).unwrap().unwrap();
         assert_eq!((read(COPY), read(kept)), (b"old".to_vec(), b"new".to_vec()));
     });
+}
+
+#[test]
+fn a_restored_file_is_removed_unless_it_has_been_changed_since() {
+    const FILE: &str = "/etc/kubernetes/manifests/etcd.yaml";
+    let done = Done::Restored { path: FILE.into(), digest: hash(b"restored"), former: None };
+    for (content, stays) in [("restored", false), ("edited", true)] {
+        let mut machine = FakeHost::ready();
+        machine.file(FILE, content);
+        Testbed::new(machine).run(async |context| {
+            done.roll_back(context, NodeState::Broken).unwrap();
+            assert_eq!(context.host.exists(Path::new(FILE)), stays, "{content}");
+        });
+    }
 }
 
 #[test]

@@ -214,7 +214,105 @@ fn holds_data(object: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::mpsc::{Receiver, channel};
+
+    use cluster::kube::{Client, Connection, ServedKinds};
+    use kubeadm::testbed::Testbed;
+    use kubeadm::testbed::api::{Api, status};
+    use kubeadm::testbed::fake_host::FakeHost;
+
     use super::*;
+
+    /// A Deployment and a custom resource with these annotations, and a Deployment of somebody else.
+    fn objects(annotations: &Value) -> [Value; 3] {
+        let object = |api_version: &str, kind: &str, name: &str, annotations: &Value| {
+            let metadata = json!({ "name": name, "namespace": "shop", "annotations": annotations });
+            json!({ "apiVersion": api_version, "kind": kind, "metadata": metadata })
+        };
+        [
+            object("apps/v1", "Deployment", "web", annotations),
+            object("example.com/v1", "Database", "orders", annotations),
+            object("apps/v1", "Deployment", "theirs", &Value::Null),
+        ]
+    }
+
+    /// Serves objects, and a Helm release with these labels. The receiver gets the name and annotations of each patch.
+    fn serve(objects: &[Value], release_labels: Value) -> (Api, Receiver<Value>) {
+        let kinds = |name: &str, kind: &str| json!({ "resources": [{ "name": name, "kind": kind, "namespaced": true }] });
+        let labeled = |labels: &Value| json!({ "metadata": { "labels": labels } });
+        let mut stored: BTreeMap<String, Value> =
+            objects.iter().map(|it| (ObjectId::of(it).name, it.clone())).collect();
+        let built_in = json!({ "kube-aggregator.kubernetes.io/automanaged": "onstart" });
+        stored.insert("v1.apps".into(), labeled(&built_in));
+        let (sender, patches) = channel();
+        let api = Api::reading(move |request, body| {
+            let (method, path) = request.split_once(' ').unwrap();
+            let found = match (method, path.rsplit('/').next().unwrap()) {
+                ("DELETE", name) => stored.remove(name),
+                ("PATCH", name) => {
+                    sender.send(json!([name, body["metadata"]["annotations"]])).unwrap();
+                    stored.get(name).cloned()
+                }
+                ("POST", _) => Some(body.clone()),
+                _ if path == "/apis/apps/v1" => Some(kinds("deployments", "Deployment")),
+                _ if path == "/apis/example.com/v1" => Some(kinds("databases", "Database")),
+                _ if path.contains("secrets?") => Some(json!({ "items": [labeled(&release_labels)] })),
+                (_, "daemonsets" | "clusterrolebindings" | "rolebindings") => Some(json!({ "items": [] })),
+                (_, name) => stored.get(name).cloned(),
+            };
+            found.map_or_else(|| status(404, "NotFound"), |object| (200, object))
+        });
+        (api, patches)
+    }
+
+    async fn connect(api: &Api) -> Cluster {
+        let client = Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
+        Cluster { client, kinds: ServedKinds::default() }
+    }
+
+    fn order_of(objects: &[Value]) -> RemovalOrder {
+        RemovalOrder { objects: objects.iter().map(ObjectId::of).collect(), ..RemovalOrder::default() }
+    }
+
+    #[test]
+    fn only_the_files_own_objects_of_built_in_kinds_are_deleted() {
+        let all = objects(&json!({ CREATED.0: CREATED.1 }));
+        let (api, _patches) = serve(&all, Value::Null);
+        Testbed::new(FakeHost::ready()).run(async |_| {
+            let (mut cluster, order) = (connect(&api).await, order_of(&all));
+            assert!(cluster.remove("shop", &order).await.unwrap().is_none());
+            let decisions = cluster.check_removal(&order).await.unwrap();
+            let fates: Vec<ObjectFate> = decisions.into_iter().map(|it| it.fate).collect();
+            let protected = ObjectFate::Protected("an object that may hold data".into());
+            assert_eq!(fates, [ObjectFate::Gone, protected, ObjectFate::Foreign]);
+        });
+    }
+
+    #[test]
+    fn a_kept_object_becomes_the_files_only_if_it_is_of_the_files_own_release() {
+        let all = objects(&json!({ (network::HELM_RELEASE): "shop" }));
+        let order = RemovalOrder { release: Some("shop".into()), ..order_of(&all) };
+        let (kept, adopted) = (json!({ KEEP.0: KEEP.1 }), json!({ KEEP.0: KEEP.1, CREATED.0: CREATED.1 }));
+        for (labels, expected) in [(json!({ CREATED.0: CREATED.1 }), &adopted), (json!({}), &kept)] {
+            let (api, patches) = serve(&all, labels);
+            Testbed::new(FakeHost::ready())
+                .run(async |_| connect(&api).await.protect("shop", &order).await.unwrap());
+            let sent: Vec<Value> = patches.try_iter().collect();
+            assert_eq!(sent, [json!(["orders", expected]), json!(["theirs", kept])]);
+        }
+    }
+
+    #[test]
+    fn an_object_that_a_release_has_taken_over_is_the_files_only_if_helm_keeps_it() {
+        let is_own =
+            |annotations: &Value| is_created_by_file(&json!({ "metadata": { "annotations": annotations } }));
+        let mut annotations = json!({ CREATED.0: CREATED.1 });
+        assert!(is_own(&annotations));
+        annotations[network::HELM_RELEASE] = "shop".into();
+        assert!(!is_own(&annotations));
+        annotations[KEEP.0] = KEEP.1.into();
+        assert!(is_own(&annotations));
+    }
 
     #[test]
     fn a_stateful_set_that_takes_its_claims_along_holds_data() {

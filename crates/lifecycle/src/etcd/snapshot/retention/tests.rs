@@ -62,6 +62,7 @@ fn room_is_made_of_what_goes_anyway_if_that_is_enough() {
     };
     check(&[1, 2, 3], 3, 3, 80, &[1]);
     check(&[1, 2, 3], 3, 3, 101, &[]);
+    check(&[1, 2, 3], 3, 2, 100, &[1]);
     check(&[1, 2, 3], 3, 2, 101, &[1, 2]);
     check(&[1, 2, 3], 3, 28, 1, &[]);
     // The only snapshot stays until there is another.
