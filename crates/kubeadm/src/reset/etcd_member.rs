@@ -292,9 +292,8 @@ mod tests {
         Member { name: name.into(), peer_urls: vec![address.into()], ..Member::default() }
     }
 
-    #[test]
-    fn data_that_list_only_others_are_of_one_that_has_left() {
-        let site = EtcdMemberHost {
+    fn site() -> EtcdMemberHost {
+        EtcdMemberHost {
             name: "cp1".into(),
             peer_url: "https://10.0.0.1:2380".into(),
             client_url: "https://10.0.0.1:2379".into(),
@@ -302,7 +301,12 @@ mod tests {
             runner: crate::actions::etcd::member_host::Runner::Pod("etcd".into()),
             cri_socket: String::new(),
             cgroup_driver: None,
-        };
+        }
+    }
+
+    #[test]
+    fn data_that_list_only_others_are_of_one_that_has_left() {
+        let site = site();
         let other = || member("cp2", "https://10.0.0.2:2380");
         assert!(has_left(&[other()], &site));
         assert!(!has_left(&[], &site));
@@ -318,5 +322,18 @@ mod tests {
         let refused = alone(&[member("cp1", ""), member("cp2", "")]).unwrap_err();
         assert_eq!(refused.exit_status(), ExitStatus::Unsafe);
         assert!(refused.to_string().ends_with("cp1, cp2"), "{refused}");
+    }
+
+    #[test]
+    fn the_stored_list_names_the_other_members() {
+        let stored = [member("cp1", "https://10.0.0.1:2380"), member("cp2", "https://10.0.0.2:2380")];
+        assert_eq!(known_here(&FakeHost::ready(), &site(), &stored).unwrap(), ["cp2"]);
+    }
+
+    #[test]
+    fn a_failure_to_reach_etcd_keeps_its_code_and_help() {
+        let error = MemberError::from(EtcdAccessError::NotHere);
+        assert_eq!(error.code(), Code("etcd.endpoint"));
+        assert_eq!(error.help(), EtcdAccessError::NotHere.help());
     }
 }

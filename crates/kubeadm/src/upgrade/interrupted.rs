@@ -249,9 +249,16 @@ pub(super) fn kubelet_backups(host: &dyn Host) -> Result<usize, HostError> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::ErrorKind;
+
     use super::*;
+    use crate::plan::overlay::Overlay;
     use crate::testbed::fake_host::FakeHost;
     use crate::testbed::{Testbed, stored};
+
+    const REPLACING: &str = r#""verb":"replace""#;
+    const ENDED: &str = r#"{"entry":"end"}"#;
+    const OLD_MANIFESTS: &str = "/etc/kubernetes/tmp/kubeadm-backup-manifests-2026-12-20-15-19-10";
 
     /// A machine with a version 1 record of an upgrade, cut after the line that contains `last`.
     fn machine(last: &str) -> Testbed {
@@ -268,20 +275,97 @@ mod tests {
 
     #[test]
     fn an_upgrade_of_version_1_is_the_latest_thing_that_happened() {
-        let (found, _) = machine(r#"{"entry":"end"}"#).run(async |context| latest(context));
+        let (found, _) = machine(ENDED).run(async |context| latest(context));
         assert_eq!(found.unwrap(), Some(("v1.37.0".into(), RunState::Finished)));
     }
 
     #[test]
     fn an_upgrade_that_version_1_has_not_finished_is_rolled_back_or_finished() {
-        let (fold, _) = machine(r#""verb":"replace""#)
+        let (fold, _) = machine(REPLACING)
             .run(async |context| Record::of(context.state_directory, UPGRADE).load(context.host));
-        let expected = "/etc/kubernetes/tmp/kubeadm-backup-manifests-2026-12-20-15-19-10";
-        assert_eq!(kept(&fold.unwrap()), Some(expected.into()));
+        assert_eq!(kept(&fold.unwrap()), Some(OLD_MANIFESTS.into()));
 
         let (settled, _) =
             machine(&format!(r#""done","step":"{NO_RETURN}""#)).run(async |context| settle(context).await);
         let words = ["upgrade", "apply", "v1.37.0", "--yes", "--ignore-preflight-errors=SystemVerification"];
         assert_eq!(settled.unwrap(), Settled::GoOn(words.map(String::from).into()));
+    }
+
+    fn load(bed: &Testbed) -> Fold {
+        Record::of(Path::new("/var/lib/kubewright"), UPGRADE).load(&bed.machine).unwrap()
+    }
+
+    #[test]
+    fn an_upgrade_from_before_a_join_no_longer_counts() {
+        let mut bed = machine(REPLACING);
+        let join = r#"{"entry":"begin","time":"2027-01-01T00:00:00Z","pid":1,"program":"0.1.0","intent":{}}"#;
+        bed.machine.file("/var/lib/kubewright/records/join.jsonl", format!("{join}\n"));
+        assert_eq!(bed.run(async |context| latest(context)).0.unwrap(), None);
+    }
+
+    #[test]
+    fn only_an_unfinished_upgrade_to_the_same_version_is_resumed() {
+        assert!(goes_on(&load(&machine(REPLACING)), "v1.37.0"));
+        assert!(!goes_on(&load(&machine(REPLACING)), "v1.37.1"));
+        assert!(!goes_on(&load(&machine(ENDED)), "v1.37.0"));
+    }
+
+    #[test]
+    fn only_an_unfinished_upgrade_has_a_command_to_repeat() {
+        let command = |bed: &Testbed| bed.run(async |context| unfinished_command(context)).0.unwrap();
+        assert_eq!(command(&machine(REPLACING)).unwrap()[..3], ["upgrade", "apply", "v1.37.0"]);
+        assert_eq!(command(&machine(ENDED)), None);
+    }
+
+    #[test]
+    fn the_record_names_the_backup_of_the_kubelet_configuration() {
+        let expected = "/etc/kubernetes/tmp/kubeadm-kubelet-config-2026-12-20-15-19-10/config.yaml";
+        assert_eq!(kept_settings(&load(&machine(ENDED))), Some(expected.into()));
+    }
+
+    #[test]
+    fn an_upgrade_is_half_done_once_a_manifest_differs_from_its_backup() {
+        let mut bed = machine(REPLACING);
+        bed.machine.file(&format!("{OLD_MANIFESTS}/etcd.yaml"), "old");
+        for (manifest, expected) in [("old", false), ("new", true)] {
+            bed.machine.file("/etc/kubernetes/manifests/etcd.yaml", manifest);
+            assert_eq!(is_half_done(&Overlay::over(&bed.machine), &load(&bed)), expected, "{manifest}");
+        }
+    }
+
+    #[test]
+    fn a_worker_node_is_not_rolled_back_and_the_help_says_how_to_finish() {
+        let mut bed = machine(r#""verb":"pull""#);
+        assert_eq!(
+            bed.run(async |context| undo_with_lock(context).await).0.unwrap(),
+            Settled::TakenBack("v1.37.0".into())
+        );
+        bed.machine.without_file("/etc/kubernetes/manifests/kube-apiserver.yaml");
+        let help = bed.run(async |context| undo_with_lock(context).await).0.unwrap_err().help().unwrap();
+        assert!(help.starts_with("finish it: kubewright upgrade apply v1.37.0 --yes "), "{help}");
+    }
+
+    #[test]
+    fn an_upgrade_that_kubeadm_has_finished_since_is_not_rolled_back() {
+        let undo_after = |backups: &[&str]| {
+            let mut bed = machine(REPLACING);
+            // An unreadable backup ends a rollback before it contacts any component.
+            bed.machine.unreadable(&format!("{OLD_MANIFESTS}/etcd.yaml"), ErrorKind::Other);
+            for name in backups {
+                bed.machine.directory(&format!("/etc/kubernetes/tmp/kubeadm-kubelet-config-{name}"));
+            }
+            let (settled, _) = bed.run(async |context| {
+                let begin = Entry::begin(context, [(BACKUPS.to_owned(), "1".to_owned())].into());
+                Record::of(context.state_directory, UPGRADE).append(context.host, &begin).unwrap();
+                undo_with_lock(context).await
+            });
+            settled
+        };
+        assert!(matches!(undo_after(&["earlier"]), Err(SettleError::Change(_))));
+        assert_eq!(undo_after(&["earlier", "later"]).unwrap(), Settled::Nothing);
+    }
+
+    async fn undo_with_lock(context: Context<'_>) -> Result<Settled, SettleError> {
+        undo(context, &Permit::on_host(context, Operation::Undo)?).await
     }
 }

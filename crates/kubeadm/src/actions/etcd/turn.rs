@@ -150,7 +150,12 @@ fn dead_holders(lease: &Value, own: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+
+    use cluster::kube::Connection;
+
     use super::*;
+    use crate::testbed::api::{Api, status};
 
     #[test]
     fn what_several_have_left_is_known_to_the_next() {
@@ -159,5 +164,51 @@ mod tests {
         assert_eq!(dead_holders(&lease("b"), "b"), ["a"]);
         assert_eq!(dead_holders(&lease("b"), "a"), ["b"]);
         assert_eq!(dead_holders(&lease(""), "c"), ["a"]);
+    }
+
+    fn held_by(holder: &str) -> (u16, Value) {
+        let metadata = json!({ "resourceVersion": "1", "annotations": { ABANDONED: "dead" } });
+        (200, json!({ "metadata": metadata, "spec": { "holderIdentity": holder } }))
+    }
+
+    /// A client whose first read gets this response. After that, the Lease is free.
+    async fn client_that_finds(first: (u16, Value)) -> Client {
+        let mut first = Some(first);
+        let api = Api::reading(move |request, sent| {
+            if request.starts_with("GET ") {
+                first.take().unwrap_or_else(|| status(404, "NotFound"))
+            } else {
+                (200, sent.clone())
+            }
+        });
+        Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_node_waits_for_another_holder_but_not_for_its_own_earlier_run() {
+        for (holder, expected) in [("other", Some("other")), ("own", None)] {
+            let client = client_that_finds(held_by(holder)).await;
+            let awaited = Cell::new(None);
+            let on_wait = |member: &str| awaited.set(Some(member.to_owned()));
+            let turn = Turn::take((&client, &[]), "own", Purpose::Join, on_wait).await.unwrap().unwrap();
+            assert_eq!(holder_of(&turn.held.object), "own");
+            assert_eq!(awaited.take().as_deref(), expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn if_leases_are_forbidden_a_join_does_without_the_lock_and_a_stop_retries() {
+        for (purpose, has_lock) in [(Purpose::Join, false), (Purpose::Stop, true)] {
+            let client = client_that_finds(status(403, "Forbidden")).await;
+            let turn = Turn::take((&client, &[]), "own", purpose, |_| {}).await.unwrap();
+            assert_eq!(turn.is_some(), has_lock);
+        }
+    }
+
+    #[tokio::test]
+    async fn only_an_abandoned_lock_is_taken_over() {
+        let client = client_that_finds(held_by("")).await;
+        assert_eq!(Turn::take_over(&client, "own", |_| {}).await.unwrap().unwrap().abandoned, ["dead"]);
+        assert!(Turn::take_over(&client, "own", |_| {}).await.unwrap().is_none());
     }
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use host::failed_reads::AfterFailedRead;
 use host::local::LocalHost;
 
 use super::*;
@@ -80,4 +81,71 @@ fn a_member_leaves_also_without_data() {
     let left = reset(false).unwrap();
     assert!(left[0].starts_with("[reset] Failed to remove etcd member: "), "{left:?}");
     assert!(left[0].contains("counts towards the quorum of cp2"), "{left:?}");
+}
+
+#[test]
+fn only_a_file_that_exists_needs_to_be_removed() {
+    let mut machine = FakeHost::ready();
+    machine.file("/present", "");
+    Testbed::new(machine).run(async |context| {
+        for (path, expected) in [("/present", Survey::Needed), ("/absent", Survey::Done)] {
+            assert_eq!(cleaner(context).survey(&ResetChange::Remove(path.into())).await.unwrap(), expected);
+        }
+    });
+}
+
+#[test]
+fn only_kubewright_continues_after_a_mount_that_stays() {
+    for (called_as, continues) in [(CalledAs::Kubeadm, false), (CalledAs::Kubewright, true)] {
+        let mut machine = FakeHost::ready();
+        machine.mounts.push(("/var/lib/kubelet/pods/a", "tmpfs"));
+        machine.unreadable("/damaged", io::ErrorKind::Other);
+        Testbed::new(machine).run(async |context| {
+            let mut cleaner = cleaner(Context { called_as, ..context });
+            // After a failed read, this rule makes the host refuse to unmount.
+            context.host.failed_reads().set_rule(AfterFailedRead::Stop);
+            context.host.read(Path::new("/damaged")).unwrap_err();
+            let unmounted = cleaner.unmount_below(Path::new("/var/lib/kubelet"), UnmountFlags::default());
+            assert_eq!((unmounted.is_ok(), cleaner.mounted.is_some()), (continues, continues));
+        });
+    }
+}
+
+#[test]
+fn a_reset_without_a_container_runtime_is_incomplete() {
+    let directory = tempfile::tempdir().unwrap();
+    let cri_socket = format!("unix://{}/absent.sock", directory.path().display());
+    Testbed::new(FakeHost::ready()).run(async |context| {
+        let mut cleaner = cleaner(context);
+        cleaner.remove_pods(&cri_socket).await;
+        assert!(cleaner.incomplete);
+        assert!(cleaner.left[0].starts_with("[reset] Failed to remove containers: "), "{:?}", cleaner.left);
+    });
+}
+
+#[test]
+fn only_the_entries_of_etcd_are_deleted_from_its_directory() {
+    let (data, foreign) = ("/var/lib/etcd/member/snap/db", "/var/lib/etcd/notes");
+    let mut machine = FakeHost::ready();
+    machine.file(data, "").file(foreign, "");
+    Testbed::new(machine).run(async |context| {
+        let mut cleaner = Cleaner { has_left: true, ..cleaner(context) };
+        cleaner.remove_etcd_data(Path::new("/var/lib/etcd")).await.unwrap();
+        assert!(context.host.info(Path::new(data)).unwrap().is_none());
+        assert!(context.host.info(Path::new(foreign)).unwrap().is_some());
+    });
+}
+
+#[test]
+fn a_link_to_the_certificates_is_followed_only_to_a_directory_beside_it() {
+    for (target, is_followed) in [("/etc/kubernetes/ssl", true), ("/srv/ssl", false)] {
+        let key = format!("{target}/ca.key");
+        let mut machine = FakeHost::ready();
+        machine.file(&key, "").link(CERTIFICATES_DIR, target);
+        Testbed::new(machine).run(async |context| {
+            let emptied = cleaner(context).empty(Path::new(CERTIFICATES_DIR), Some(&["ca.key"]));
+            assert_eq!(emptied.is_ok(), is_followed, "{target}");
+            assert_eq!(context.host.info(Path::new(&key)).unwrap().is_none(), is_followed, "{target}");
+        });
+    }
 }
