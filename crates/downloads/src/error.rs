@@ -84,6 +84,11 @@ impl DownloadError {
         }
     }
 
+    /// Whether the server asks for a valid token.
+    pub(crate) fn is_unauthorized(&self) -> bool {
+        matches!(self, Self::Status { status: 401, .. })
+    }
+
     /// Whether the server has no such file.
     pub(crate) fn is_missing(&self) -> bool {
         matches!(self, Self::Status { status: 404, .. })

@@ -28,11 +28,18 @@ pub(crate) struct Repository<'a> {
     url: String,
     /// The anonymous bearer token, if the registry requires one.
     token: Option<String>,
+    /// Where the token comes from.
+    token_url: Option<String>,
 }
 
 impl<'a> Repository<'a> {
     pub fn new(source: &'a Source<'a>, host: &str, name: &str) -> Self {
-        Self { source, url: format!("{}/{name}", source.mirrors.registry(host)), token: None }
+        Self {
+            source,
+            url: format!("{}/{name}", source.mirrors.registry(host)),
+            token: None,
+            token_url: None,
+        }
     }
 
     /// A manifest by its tag or digest.
@@ -41,7 +48,8 @@ impl<'a> Repository<'a> {
         let found = match self.ask(&url).await? {
             Ok(manifest) => manifest,
             Err(refused) => {
-                self.token = Some(self.fetch_token(&refused).await?);
+                self.token_url = token_url(&refused);
+                self.token = Some(self.fetch_token().await?.ok_or_else(|| DownloadError::status(&refused))?);
                 self.ask(&url).await?.map_err(|refused| DownloadError::status(&refused))?
             }
         };
@@ -88,7 +96,17 @@ impl<'a> Repository<'a> {
             largest: size,
             authorization: self.token.as_deref(),
         };
-        self.source.save(&wanted, path).await.map(drop)
+        let download = async {
+            match self.source.save_now(&wanted, path).await {
+                // Tokens last a few minutes, which a download may have spent in the queue.
+                Err(e) if e.is_unauthorized() => {
+                    let token = self.fetch_token().await?.ok_or(e)?;
+                    self.source.save_now(&FileRequest { authorization: Some(&token), ..wanted }, path).await
+                }
+                saved => saved,
+            }
+        };
+        self.source.queue.run(path, download).await.map(drop)
     }
 
     /// Requests a manifest. The inner `Err` is a response that asks for a token.
@@ -113,22 +131,25 @@ impl<'a> Repository<'a> {
         self.source.persist(attempt).await
     }
 
-    /// Requests a token from the endpoint that the registry's challenge names.
-    async fn fetch_token(&self, refused: &Answer) -> Result<String, DownloadError> {
-        let no_token = || DownloadError::status(refused);
-        let challenge = refused.headers.get(header::WWW_AUTHENTICATE).and_then(|value| value.to_str().ok());
-        let challenge = challenge.and_then(|text| text.strip_prefix("Bearer ")).ok_or_else(no_token)?;
-        let field = |name: &str| {
-            let (_, rest) = challenge.split_once(&format!("{name}=\""))?;
-            rest.split_once('"').map(|(value, _)| value)
-        };
-        let realm = field("realm").ok_or_else(no_token)?;
-        let (service, scope) = (field("service").unwrap_or_default(), field("scope").unwrap_or_default());
-        let answer = self.source.read(&format!("{realm}?service={service}&scope={scope}"), 1 << 20).await?;
-        let answer: Value = serde_json::from_slice(&answer).map_err(|_| no_token())?;
+    /// Requests a new token; `None` if the registry offers none.
+    async fn fetch_token(&self) -> Result<Option<String>, DownloadError> {
+        let Some(url) = &self.token_url else { return Ok(None) };
+        let answer: Value =
+            serde_json::from_slice(&self.source.read(url, 1 << 20).await?).unwrap_or_default();
         let token = ["token", "access_token"].iter().find_map(|name| answer.get(name)?.as_str());
-        token.map(|token| format!("Bearer {token}")).ok_or_else(no_token)
+        Ok(token.map(|token| format!("Bearer {token}")))
     }
+}
+
+/// The URL that the registry's challenge names.
+fn token_url(refused: &Answer) -> Option<String> {
+    let challenge = refused.headers.get(header::WWW_AUTHENTICATE)?.to_str().ok()?.strip_prefix("Bearer ")?;
+    let field = |name: &str| {
+        let (_, rest) = challenge.split_once(&format!("{name}=\""))?;
+        rest.split_once('"').map(|(value, _)| value)
+    };
+    let (service, scope) = (field("service").unwrap_or_default(), field("scope").unwrap_or_default());
+    Some(format!("{}?service={service}&scope={scope}", field("realm")?))
 }
 
 fn check(url: &str, expected: &str, content: &[u8]) -> Result<(), DownloadError> {

@@ -104,7 +104,12 @@ impl Source<'_> {
         self.queue.run(path, self.save_now(wanted, path)).await
     }
 
-    async fn save_now(&self, wanted: &FileRequest<'_>, path: &Path) -> Result<String, DownloadError> {
+    /// Like [`Self::save`], for a download that the queue has admitted.
+    pub(crate) async fn save_now(
+        &self,
+        wanted: &FileRequest<'_>,
+        path: &Path,
+    ) -> Result<String, DownloadError> {
         if let Some(directory) = path.parent() {
             fs::create_dir_all(directory).map_err(|e| DownloadError::file(directory, e))?;
         }
@@ -132,7 +137,7 @@ impl Source<'_> {
                 Ok(digest)
             }
             // Keep the partial download for the next run.
-            Err(e) if e.is_passing() => Err(e),
+            Err(e) if e.is_passing() || e.is_unauthorized() => Err(e),
             Err(e) => {
                 fs::remove_file(&partial).map_err(failed)?;
                 Err(e)

@@ -34,6 +34,22 @@ fn servers_may_be_busy_and_have_files_in_several_places() {
     old_releases(&stage);
     old_images(&stage);
     old_news(&stage);
+    expired_token(&stage);
+}
+
+/// A layer is requested once more, with a new token.
+fn expired_token(stage: &Stage) {
+    let challenge = ("WWW-Authenticate".into(), format!("Bearer realm=\"{}/token\"", stage.server.url));
+    let refusal = Reply { headers: vec![challenge], ..Reply::status(401) };
+    for (refusals, succeeds) in [(1, true), (2, false)] {
+        let mut site = stage.site.clone();
+        site.files.insert("token".into(), Reply::of(r#"{"token": "a"}"#));
+        site.first.insert("v2/registry.k8s.io/pause/manifests/3.10".into(), [refusal.clone()].into());
+        let layer = format!("v2/registry.k8s.io/pause/blobs/sha256:{}", digest(&program()));
+        site.first.insert(layer, vec![refusal.clone(); refusals].into());
+        stage.server.publish(site);
+        assert_eq!(stage.pause(&stage.trust(), &stage.store(&format!("token-{refusals}"))).is_ok(), succeeds);
+    }
 }
 
 /// Transient refusals and interruptions, for files of any size.

@@ -98,7 +98,7 @@ pub fn read(
     verified: &Verified,
     wanted: &Entry,
 ) -> Result<Vec<u8>, PrepareError> {
-    let mut content = Vec::new();
+    let mut content = Vec::with_capacity(usize::try_from(wanted.size).unwrap_or_default());
     copy(host, path, verified, wanted, |part| {
         content.extend_from_slice(part);
         Ok(())
