@@ -1,6 +1,7 @@
 //! `cluster exec`: one command on all hosts.
 
 use fleet::FleetError;
+use fleet::file::State;
 use host::Code;
 use host::diagnostic::Explain;
 
@@ -22,18 +23,22 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return Err(invalid(format!("the file names no host {unknown}")));
     }
     file.hosts.retain(|host| wanted.is_empty() || wanted.contains(&host.name));
+    let is_serial = command.invocation.flags.bool(names::SERIAL);
+    if is_serial && wanted.is_empty() {
+        file.hosts.retain(|host| host.state == State::Present);
+    }
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
     let arrival = connect(command, &file)?;
     let unreached = arrival.errors.into_iter().map(|(host, error)| (host.name.clone(), error));
     let mut failed: Vec<(String, FleetError)> = unreached.collect();
     let line = |host: &str, text: &str| render::print(&format!("{host:width$}  {text}\n"));
-    let help = if !command.invocation.flags.bool(names::SERIAL) {
+    let help = if !is_serial {
         failed.extend(arrival.fleet.execute(words, line));
         None
     } else if failed.is_empty() {
         failed.extend(arrival.fleet.execute_serially(words, line));
         Some(
-            "the command has not run on the hosts after that one; fix the cause, and choose the remaining hosts with --hosts",
+            "the command has not run on the hosts after that one; fix the cause, and name that host and the remaining ones with --hosts",
         )
     } else {
         Some("the command has run on no host; to leave out unreachable hosts, choose the others with --hosts")
