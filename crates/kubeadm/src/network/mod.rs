@@ -10,6 +10,7 @@ mod configurations;
 mod error;
 mod evidence;
 mod fit;
+mod former_flannel;
 mod known;
 mod manifest;
 mod objects;
