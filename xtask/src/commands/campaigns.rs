@@ -109,6 +109,10 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("downloads", downloads::FLAGS, downloads::run)
         .about("the README's lines, a bundle and `dev up` work with servers that play the official ones")
         .time("12 min"),
+    Command::campaign("bare-host", downloads::bare_host::FLAGS, downloads::bare_host::run)
+        .about("the time from a bare host to a Ready node behind a slow link, beside `curl` and kubeadm")
+        .results("From a bare host")
+        .time("15 min"),
     Command::campaign("offline", offline::FLAGS, offline::run)
         .about("plain Debian becomes a node from a bundle without a network, and is restored"),
     Command::campaign("installation", installation::FLAGS, installation::run)

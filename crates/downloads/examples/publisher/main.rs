@@ -3,9 +3,10 @@
 //! `publisher DIRECTORY` signs and serves the files below `DIRECTORY/files`, by host and path, and the images
 //! below `DIRECTORY/images`, by name and tag. It writes the CA and the trusted root for clients into the
 //! directory, appends the images to `DIRECTORY/pins`, prints its address, and exits when its standard input
-//! is closed.
+//! is closed. Three further arguments put it behind a [`Link`]: its two bandwidths, and its round trip in milliseconds.
 #![allow(clippy::disallowed_macros, clippy::disallowed_methods, reason = "it talks to a campaign")]
 
+mod link;
 #[allow(dead_code, reason = "tests change what is published, and how")]
 mod server;
 mod sigstore;
@@ -16,8 +17,10 @@ use std::error::Error;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use downloads::pinned;
+use link::Link;
 use server::{Body, Reply, Server, Site};
 use sigstore::{Occasion, Sigstore};
 use site::{IMAGES, PROGRAMS};
@@ -58,13 +61,21 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     }
     let server = Server::start(Site::default())?;
-    // Behave like the real servers.
-    site.move_signatures(&server.elsewhere);
-    site.be_busy();
+    let numbers: Vec<u32> = std::env::args().skip(2).map(|it| it.parse()).collect::<Result<_, _>>()?;
+    let url = if let [bandwidth, connection_bandwidth, round_trip] = numbers[..] {
+        let link =
+            Link { bandwidth, connection_bandwidth, round_trip: Duration::from_millis(round_trip.into()) };
+        format!("https://localhost:{}", link.start(server.port)?)
+    } else {
+        // Behave like the real servers.
+        site.move_signatures(&server.elsewhere);
+        site.be_busy();
+        server.url.clone()
+    };
     server.publish(site);
     fs::write(directory.join("ca.pem"), &server.certificate)?;
     fs::write(directory.join("trusted_root.json"), sigstore.trusted_root(None).to_string())?;
-    println!("{}", server.url);
+    println!("{url}");
     io::stdin().read_to_end(&mut Vec::new())?;
     Ok(())
 }

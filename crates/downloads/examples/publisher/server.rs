@@ -73,6 +73,7 @@ impl Reply {
 
 /// A server that runs until the process ends.
 pub struct Server {
+    pub port: u16,
     /// `https://localhost:1234`
     pub url: String,
     /// The same server as another host: `https://127.0.0.1:1234`
@@ -107,6 +108,7 @@ impl Server {
             }
         });
         Ok(Self {
+            port,
             url: format!("https://localhost:{port}"),
             elsewhere: format!("https://127.0.0.1:{port}"),
             certificate: own.pem(),
@@ -121,6 +123,7 @@ impl Server {
 }
 
 fn answer(stream: TcpStream, config: Arc<ServerConfig>, site: &Mutex<Site>) -> io::Result<()> {
+    stream.set_nodelay(true)?;
     let connection = ServerConnection::new(config).map_err(io::Error::other)?;
     let mut stream = BufReader::new(StreamOwned::new(connection, stream));
     let (mut first, mut length, mut offset) = (String::new(), 0, 0);
@@ -152,7 +155,8 @@ fn answer(stream: TcpStream, config: Arc<ServerConfig>, site: &Mutex<Site>) -> i
             None => Reply::status(404),
         }
     };
-    send(stream.get_mut(), reply, offset)
+    let manner = if first.starts_with("HEAD ") { Manner::Breaking(0) } else { reply.manner };
+    send(stream.get_mut(), Reply { manner, ..reply }, offset)
 }
 
 /// The log's entries for the signature in a request.

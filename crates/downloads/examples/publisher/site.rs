@@ -93,7 +93,14 @@ impl Site {
         let mut add = |path: String, reply: Reply| self.files.insert(format!("{repository}/{path}"), reply);
         add(format!("manifests/sha256-{sha256}.sig"), Reply::of(signatures));
         add(format!("manifests/sha256:{}", digest(manifest.as_bytes())), Reply::of(manifest));
-        add(format!("manifests/{tag}"), Reply::of(index));
+        // containerd needs these headers, and then asks for the index by its digest.
+        let headers = vec![
+            ("Content-Type".into(), "application/vnd.oci.image.index.v1+json".into()),
+            ("Docker-Content-Digest".into(), format!("sha256:{sha256}")),
+        ];
+        let index = Reply { headers, ..Reply::of(index) };
+        add(format!("manifests/sha256:{sha256}"), index.clone());
+        add(format!("manifests/{tag}"), index);
         add(format!("blobs/sha256:{}", digest(payload.as_bytes())), Reply::of(payload));
         add(format!("blobs/sha256:{}", digest(config)), Reply::of(config));
         let layer =

@@ -3,6 +3,7 @@
 //! A local program simulates the projects' servers and serves our own builds, so that no campaign depends on external
 //! servers. Like the real ones, it is sometimes busy, and keeps signatures in a different place than images.
 
+pub mod bare_host;
 mod readme;
 
 use std::fs;

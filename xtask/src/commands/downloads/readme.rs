@@ -5,17 +5,14 @@ use std::path::Path;
 use dev::cluster::import_images;
 use dev::cluster::kubeadm_config::PATH;
 use dev::components::ensure_flannel;
+use dev::machine::Machine;
 
 use crate::commands::{Ground, build};
 use crate::error::Error;
-use crate::fixture::{init_config, plain_machines, step};
+use crate::fixture::{init_config, plain_machines, shell, step};
 
 const PREPARE: &str = "kubewright node prepare";
 const INIT: &str = "kubewright init --network flannel";
-/// Starts the publisher on the machine, which has no other way to it.
-const SERVE: &str =
-    "systemd-run --quiet --unit sites sh -c 'sleep infinity | /root/publisher /root/sites >/root/sites/url'
-    until test -s /root/sites/url; do systemctl is-active --quiet sites || exit; sleep 1; done";
 /// The flags that put the publisher in the place of the internet.
 const MIRROR: &str =
     "--mirror $(cat /root/sites/url) --trusted-root /root/sites/trusted_root.json --pins /root/sites/pins";
@@ -28,9 +25,7 @@ pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Pa
     let (_claim, machines) = plain_machines(lab, &set.rootfs, &"readme".parse()?, &["plain"])?;
     let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
     machine.copy_in(program, "/usr/local/bin/kubewright", 0o755)?;
-    machine.copy_in(&build::tool("publisher")?, "/root/publisher", 0o755)?;
-    machine.send(sites, "/root/sites")?;
-    step(progress, machine, "the sites are served", SERVE)?;
+    serve(machine, sites, "")?;
     step(progress, machine, PREPARE, &format!("SSL_CERT_FILE=/root/sites/ca.pem {PREPARE} {MIRROR}"))?;
     flannel.iter().try_for_each(|image| import_images(machine, &image.archive))?;
     // The configuration has only what a machine needs that shares this host's kernel.
@@ -38,6 +33,17 @@ pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Pa
     machine.write_file(PATH, config.as_bytes(), 0o600)?;
     step(progress, machine, INIT, &format!("{INIT} --config {PATH}"))?;
     step(progress, machine, "the node and all Pods are Ready", READY).map(drop)
+}
+
+/// Starts the publisher with these further arguments on the machine, which has no other way to it.
+pub(super) fn serve(machine: &Machine, sites: &Path, link: &str) -> Result<(), Error> {
+    machine.copy_in(&build::tool("publisher")?, "/root/publisher", 0o755)?;
+    machine.send(sites, "/root/sites")?;
+    let script = format!(
+        "systemd-run --quiet --unit sites sh -c 'sleep infinity | /root/publisher /root/sites {link} >/root/sites/url'
+        until test -s /root/sites/url; do systemctl is-active --quiet sites || exit; sleep 1; done"
+    );
+    shell(machine, &script).map(drop)
 }
 
 #[cfg(test)]
