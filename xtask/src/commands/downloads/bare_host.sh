@@ -17,7 +17,7 @@ prepare_by_kubewright() {
 # As the documentation of Kubernetes and containerd says. The units and the settings are on the host already, and nothing is verified.
 prepare_by_curl() {
     get() { curl --fail --silent --show-error --cacert $SSL_CERT_FILE "$URL/$(find sites/files -type f -name "$1" -printf %P)"; }
-    mkdir -p /opt/cni/bin /etc/containerd/certs.d/registry.k8s.io
+    mkdir -p /opt/cni/bin /etc/containerd/{conf.d,certs.d/registry.k8s.io}
     get 'containerd-*' | tar -xzC /usr/local
     get 'cni-plugins-*' | tar -xzC /opt/cni/bin
     get 'runc.*' >/usr/local/bin/runc
@@ -25,6 +25,8 @@ prepare_by_curl() {
     get kubectl >/usr/bin/kubectl
     chmod +x /usr/local/bin/runc /usr/bin/{kubelet,kubectl}
     printf '%s\n' "server = '$URL/v2/registry.k8s.io'" 'override_path = true' "ca = '$SSL_CERT_FILE'" >/etc/containerd/certs.d/registry.k8s.io/hosts.toml
+    # Test machines may lack the capability to lower an OOM score.
+    printf '%s\n' 'version = 3' "plugins.'io.containerd.cri.v1.runtime'.restrict_oom_score_adj = true" >/etc/containerd/conf.d/oom.toml
     sysctl --quiet net.ipv4.ip_forward=1
     systemctl daemon-reload; systemctl enable --now containerd kubelet
 }
