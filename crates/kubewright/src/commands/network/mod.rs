@@ -117,6 +117,9 @@ fn outcome(
 
 fn sentences(title: &str, change: &Change, status: &NetworkStatus, windows_image: Option<&str>) -> String {
     let done = match change {
+        Change::Installed if status.dns.as_ref().is_none_or(|dns| dns.ready == 0) => {
+            format!("{title} connects the Pods of this cluster.")
+        }
         Change::Installed => format!("{title} connects the Pods of this cluster, and CoreDNS runs."),
         Change::Updated { from: Some(from) } if !title.ends_with(from.as_str()) => {
             format!("The network was updated from {from} to {title}.")
@@ -161,7 +164,7 @@ fn kubeconfig(command: &Command<'_>) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
-    use kubeadm::network::NodeStatus;
+    use kubeadm::network::{Dns, NodeStatus};
 
     use super::*;
 
@@ -192,6 +195,18 @@ mod tests {
             "The settings of Flannel v1 were updated.\n\
              For Windows nodes: VXLAN network 4096 at UDP port 4789, and r/proxy:v1.37.0.\n"
         );
+    }
+
+    #[test]
+    fn coredns_is_named_only_if_the_cluster_has_it() {
+        let text = |dns| {
+            let status = NetworkStatus { plugin: None, nodes: Vec::new(), dns };
+            sentences("Flannel", &Change::Installed, &status, None)
+        };
+        assert_eq!(text(None), "Flannel connects the Pods of this cluster.\n");
+        let dns = Dns { is_available: true, ready: 2, wanted: 2, warning: None };
+        assert!(text(Some(dns.clone())).ends_with(", and CoreDNS runs.\n"));
+        assert_eq!(text(Some(Dns { ready: 0, wanted: 0, ..dns })), text(None));
     }
 
     #[test]
