@@ -196,7 +196,7 @@ pub enum Difference {
     /// - why: you see at a glance what would change
     ShortensDryRuns,
     /// - kubeadm: `init` ends with the advice to install a Pod network
-    /// - kubewright: it gives this advice only if there is none, and names further steps
+    /// - kubewright: it gives this advice only if there is none, and names further steps, as `upgrade apply` does
     /// - why: `init --network` may have installed it
     NamesNextSteps,
     /// - kubeadm: prints join commands for `kubeadm`

@@ -37,6 +37,8 @@ pub(super) const WORDS: &str = "words";
 pub(super) const CERTIFICATES: &str = "certificates";
 /// The key of [`kubelet_backups`] at the start.
 pub(super) const BACKUPS: &str = "backups";
+/// The step that the record names as failed when an interrupted upgrade is rolled back.
+const UNDO: &str = "undo";
 /// How often the guard tries to take the lock.
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -158,6 +160,18 @@ pub fn unfinished_command(context: Context<'_>) -> Result<Option<Vec<String>>, S
     Ok(Some(words(&Record::of(context.state_directory, UPGRADE).load(context.host)?)))
 }
 
+/// The command line of the last upgrade, if it failed and left nothing to resume, as after a blocked drain of a worker node.
+pub fn failed_command(context: Context<'_>) -> Result<Option<Vec<String>>, SettleError> {
+    let record = Record::of(context.state_directory, UPGRADE);
+    let entries = record.entries(context.host)?;
+    let has_failed =
+        matches!(entries.as_slice(), [.., Entry::Failed { step, .. }, Entry::End] if step != UNDO);
+    if !has_failed || latest(context)?.is_none() {
+        return Ok(None);
+    }
+    Ok(Some(words(&record.load(context.host)?)))
+}
+
 fn words(fold: &Fold) -> Vec<String> {
     fold.intent.get(WORDS).and_then(|words| serde_json::from_str(words).ok()).unwrap_or_default()
 }
@@ -236,7 +250,7 @@ async fn undo(context: Context<'_>, permit: &Permit) -> Result<Settled, SettleEr
         let told = perform(host, ServiceAction::Restart, context.called_as)?;
         told.into_iter().for_each(|event| context.tell(event));
     }
-    record.append(host, &Entry::Failed { step: "undo".into(), code: "change.rolled-back".into() })?;
+    record.append(host, &Entry::Failed { step: UNDO.into(), code: "change.rolled-back".into() })?;
     record.append(host, &Entry::End)?;
     Ok(Settled::TakenBack(version))
 }
@@ -315,6 +329,24 @@ mod tests {
         let command = |bed: &Testbed| bed.run(async |context| unfinished_command(context)).0.unwrap();
         assert_eq!(command(&machine(REPLACING)).unwrap()[..3], ["upgrade", "apply", "v1.37.0"]);
         assert_eq!(command(&machine(ENDED)), None);
+    }
+
+    #[test]
+    fn a_failed_upgrade_has_a_command_to_name_unless_it_was_aborted() {
+        let command = |failed: Option<&str>| {
+            let bed = machine(r#""verb":"pull""#);
+            let (command, _) = bed.run(async |context| {
+                let failure = failed.map(|step| Entry::Failed { step: step.into(), code: "c".into() });
+                for entry in failure.into_iter().chain([Entry::End]) {
+                    Record::of(context.state_directory, UPGRADE).append(context.host, &entry).unwrap();
+                }
+                failed_command(context)
+            });
+            command.unwrap()
+        };
+        assert_eq!(command(Some("kubelet-config/drain")).unwrap()[..3], ["upgrade", "apply", "v1.37.0"]);
+        assert_eq!(command(Some(UNDO)), None);
+        assert_eq!(command(None), None);
     }
 
     #[test]

@@ -42,7 +42,9 @@ pub use drain_and_replace::Care;
 pub use error::{ClusterError, UpgradeError};
 pub use gates::etcd::check_etcd_versions;
 
-pub use interrupted::{SettleError, Settled, latest, relieve, roll_back, settle, unfinished_command};
+pub use interrupted::{
+    SettleError, Settled, failed_command, latest, relieve, roll_back, settle, unfinished_command,
+};
 pub use plan::{ConfigState, Target, UpgradePlan, plan};
 pub use possible::{ComponentStep, PossibleUpgrade};
 pub use preview::{Preview, PreviewRequest, preview};

@@ -10,7 +10,7 @@ use super::drain_and_replace::{self, Programs};
 
 use super::error::UpgradeError;
 use super::interrupted::{self, BACKUPS, CERTIFICATES, VERSION, WORDS};
-use super::kubelet_files::KubeletFiles;
+use super::kubelet_files::{KubeletFiles, check_overwritten};
 use super::removals::{self, Removals};
 use super::request::UpgradeRequest;
 use super::resolve::{Upgrade, resolve, stage};
@@ -93,19 +93,11 @@ impl<'a> Upgrade<'a> {
         told.into_iter().for_each(|event| context.tell(event));
         let host_name = context.host.facts()?.host_name;
         let own = KubeletFiles::observe(context, config)?;
-        if selection.includes("kubelet-config")
-            && context.does(Difference::TestsKubeletSettings)
-            && let Err(foreign) = KubeletService::observe(context.host).require_config()
-        {
-            context.tell(
-                Warning::new(format!("{foreign}, so the cluster's KubeletConfiguration has no effect on it"))
-                    .into(),
-            );
-        }
         let (instance, tainted_by) = (own.instance.clone(), TaintedBy::MarkControlPlane);
         let kubelet =
             artifacts::kubelet_artifacts_with(context, config, instance, &host_name, tainted_by, &patches)
                 .map_err(|source| UpgradeError::Unrendered { phase: "kubelet-config", source })?;
+        self.warn_of_kubelet_settings(&kubelet.config)?;
         let run = Run::open(context, records::UPGRADE, guard::take_over(context, Operation::Upgrade).await?)?;
         let goes_on = interrupted::goes_on(&run.earlier, &config.cluster.kubernetes_version);
 
@@ -175,6 +167,23 @@ impl<'a> Upgrade<'a> {
         };
         let steps = plan(&inputs(Some(control_plane)));
         Ok((run, steps))
+    }
+
+    /// Warns if the kubelet does not read its `new` configuration, or loses settings by it.
+    fn warn_of_kubelet_settings(&self, new: &str) -> Result<(), UpgradeError> {
+        let context = self.context;
+        if !self.selection.includes("kubelet-config") || !context.does(Difference::TestsKubeletSettings) {
+            return Ok(());
+        }
+        if let Err(foreign) = KubeletService::observe(context.host).require_config() {
+            let warning = format!("{foreign}, so the cluster's KubeletConfiguration has no effect on it");
+            context.tell(Warning::new(warning).into());
+        } else if self.config.patches_directory.is_none()
+            && let Some(warning) = check_overwritten(context.host, new)?
+        {
+            context.tell(Warning::new(warning).into());
+        }
+        Ok(())
     }
 
     /// Renders this node's control plane for the target version.

@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use std::io;
 
 use cluster::api::validate_mixed_arguments;
-use host::{Code, Diagnostic};
+use host::{Code, Diagnostic, ShellWord};
 use kubeadm::Difference;
 use kubeadm::actions::error::ChangeError;
 use kubeadm::context::event::{Warning, WarningPrefix};
@@ -25,6 +25,14 @@ use crate::cli::task::{Task, Upgrade};
 use crate::cli::{self, Edition, Flags, Parsed};
 
 const DRY_RUN: &str = "[upgrade/successful] Finished dryrunning successfully!\n";
+/// What follows `upgrade apply`. Both commands are named, because the nodes of one cluster can differ.
+const NODE_STEPS: &str = "
+After `upgrade apply`, upgrade each node that has an older kubelet, one at a time: first this node, then the other
+control-plane nodes, then the worker nodes. If a node has patches, add --patches DIRECTORY.
+
+  with a kubelet from apt or dnf:  kubewright upgrade node --drain --packages
+  with any other kubelet:          kubewright upgrade node --drain --bundle FILE
+";
 
 /// Dispatches the subcommands of `upgrade`.
 pub fn run(command: &Command<'_>, task: Upgrade) -> Result<(), Failure> {
@@ -75,9 +83,10 @@ fn upgrade(command: &Command<'_>, scope: Scope, typed: &[&str]) -> Result<(), Fa
     }
     match report {
         UpgradeReport::Upgraded(version) => {
+            let next = if command.context.does(Difference::NamesNextSteps) { NODE_STEPS } else { "" };
             let text = format!(
                 "\n[upgrade] SUCCESS! A control plane node of your cluster was upgraded to {version:?}.\n\n[upgrade] Now \
-                 please proceed with upgrading the rest of the nodes by following the right order.\n"
+                 please proceed with upgrading the rest of the nodes by following the right order.\n{next}"
             );
             command.report(&text, json!({ "result": "done", "version": version }));
         }
@@ -123,13 +132,18 @@ fn settle(command: &Command<'_>) -> Result<(), Failure> {
 
 /// Finishes an interrupted upgrade, however far it has come.
 fn resume(command: &Command<'_>) -> Result<(), Failure> {
-    match kubeadm::upgrade::unfinished_command(command.context).map_err(|e| Failure::of(&e))? {
-        Some(words) => repeat(command, words),
-        None => {
-            tell_settled(command, &Settled::Nothing);
-            Ok(())
-        }
+    if let Some(words) = kubeadm::upgrade::unfinished_command(command.context).map_err(|e| Failure::of(&e))? {
+        return repeat(command, words);
     }
+    if let Some(words) = kubeadm::upgrade::failed_command(command.context).map_err(|e| Failure::of(&e))? {
+        let line = ShellWord::line(words.iter().map(String::as_str));
+        let warning = format!(
+            "the last upgrade of this node failed; fix the cause, and run it again: kubewright {line}"
+        );
+        command.context.tell(Warning::new(warning).into());
+    }
+    tell_settled(command, &Settled::Nothing);
+    Ok(())
 }
 
 /// Rolls back an interrupted upgrade.

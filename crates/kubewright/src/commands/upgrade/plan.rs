@@ -7,7 +7,7 @@ use kubeadm::context::finding::{Finding, Severity};
 use kubeadm::upgrade::{ComponentStep, ConfigState, PossibleUpgrade, Target, UpgradeError, UpgradePlan};
 use kubeadm::{CalledAs, Context, Difference, Reporter};
 
-use super::{common, failure};
+use super::{NODE_STEPS, common, failure};
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
 use crate::render::document::Document;
@@ -79,7 +79,7 @@ fn gates(target: &Target) -> String {
         "{there}{first}{findings}\nNot tested: whether the new images can be pulled and start. `kubewright upgrade apply` tests \
          that before it changes anything.\n\nPoint of no return: once the control plane of a node is healthy in {version}, it cannot \
          be rolled back. A failure before that point is rolled back automatically; after it, run the same command \
-         again to resume.\n"
+         again to resume.\n{NODE_STEPS}"
     )
 }
 
@@ -207,9 +207,10 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_says_what_it_has_not_tested() {
+    fn a_plan_says_what_it_has_not_tested_and_what_follows() {
         let text = gates(&Target { version: "v1.37.0".into(), from: "v1.36.3".into(), gates: Vec::new() });
         assert!(text.contains("Nothing blocks the upgrade from v1.36.3 to v1.37.0"), "{text}");
         assert!(text.contains("Not tested: whether the new images can be pulled and start"), "{text}");
+        assert!(text.contains("kubewright upgrade node --drain --packages\n"), "{text}");
     }
 }
