@@ -37,10 +37,11 @@ impl Draft {
             "To install new hosts from packages of apt or dnf, in place of a bundle.",
             "# packages: {}".into(),
         );
-        if self.exists {
+        if self.exists || !self.has_bundle {
             section(
                 &format!(
-                    "Without Internet access, hosts are added and upgraded from a bundle. To make it: {create}"
+                    "Without Internet access, hosts get Kubernetes from a bundle. To make it: {create}\n\
+                     Then uncomment this line."
                 ),
                 format!("# bundle: {bundle}"),
             )
