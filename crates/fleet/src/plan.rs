@@ -168,6 +168,7 @@ impl Basis {
             HostFacts { clock: 0, under_way: None, reaches: None, proxy: None, ..facts.clone() };
         // Saved plans of 0.3.0 lack these facts. If they matter, the steps change with them.
         (lasting.containerd, lasting.has_packages, lasting.addresses) = Default::default();
+        lasting.lacks_ipv6_forwarding = false;
         // Network interfaces come and go with Pods.
         lasting.identity.retain(|one| !one.starts_with(INTERFACE));
         let digest = Sha256::digest(serde_json::to_vec(&lasting).unwrap_or_default());
@@ -297,6 +298,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
                 };
                 steps.extend(features.steps);
                 notes.extend(features.notes);
+                notes.extend(view.forwarding(host, found, &actions));
                 let replaced = seen.prepared.get(&host.name).map_or(&[][..], |it| &it.unexplained);
                 steps.extend(actions.into_iter().map(|action| {
                     let programs = replaced.iter().filter(|_| action == Action::Prepare);

@@ -101,6 +101,32 @@ fn a_prepared_host_gets_what_it_lacks_of_the_bundle_before_it_becomes_a_node() {
 }
 
 #[test]
+fn a_prepared_host_without_ipv6_forwarding_is_prepared_again_or_named() {
+    use Action::{Init, InstallPackages, Prepare};
+    let planned = |source: &str, range: &str| {
+        let fields = format!(
+            "{source}\nkubeadm:\n- apiVersion: kubeadm.k8s.io/v1beta4\n  kind: ClusterConfiguration\n  \
+             networking: {{podSubnet: '{range}'}}"
+        );
+        let file = ClusterFile::parse(Path::new("c"), &FILE.replace("bundle: b", &fields)).unwrap();
+        let has_packages = file.packages.is_some();
+        let found = HostFacts { lacks_ipv6_forwarding: true, has_packages, ..prepared("cp1") };
+        assert_eq!(Basis::of("cp1", &found), Basis::of("cp1", &prepared("cp1")));
+        let seen = FleetState {
+            hosts: [("cp1".to_owned(), (found, 0))].into(),
+            prepared: file.bundle.0.iter().map(|_| ("cp1".to_owned(), BundleChanges::default())).collect(),
+            ..FleetState::default()
+        };
+        let Plan { steps, notes, .. } = plan(&file, &seen).unwrap();
+        (steps.iter().map(|step| step.action).collect::<Vec<_>>(), notes.len())
+    };
+    assert_eq!(planned("bundle: b", "10.0.0.0/16"), (vec![Init], 0));
+    assert_eq!(planned("bundle: b", "fd00::/56"), (vec![Prepare, Init], 0));
+    assert_eq!(planned("packages: {}", "fd00::/56"), (vec![InstallPackages, Init], 0));
+    assert_eq!(planned("", "fd00::/56"), (vec![Init], 1));
+}
+
+#[test]
 fn only_what_differs_is_done() {
     use Action::{Join, Remove};
     check(vec![member("w1", false), member("cp1", true), member("cp2", true)], Ok(&[]));

@@ -10,7 +10,7 @@ use lifecycle::node::facts::HostFacts;
 use lifecycle::node::{KnownNode, shared_settings};
 
 use super::versions::{Versions, is_far, reports_older, versions};
-use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Step, authority, member};
+use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Note, Step, authority, member};
 use crate::drift::{self, differences};
 use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
@@ -312,6 +312,8 @@ impl<'a> View<'a> {
             Role::Worker => Action::Join,
         };
         let is_prepared = found.is_prepared_for(&self.file.kubernetes_version);
+        // `node prepare` turns forwarding on. It runs again only with a source that leaves the host's binaries as they are.
+        let prepares_again = self.lacks_forwarding(found) && found.unfinished.is_none();
         let supply = match self.seen.prepared.get(&host.name) {
             _ if !is_prepared && self.file.packages.is_some() => Some(Action::InstallPackages),
             _ if !is_prepared => Some(Action::Prepare),
@@ -319,10 +321,31 @@ impl<'a> View<'a> {
             Some(lacks) if !lacks.unexplained.is_empty() => {
                 found.unfinished.is_none().then_some(Action::Prepare)
             }
+            Some(_) if prepares_again && !found.has_packages => Some(Action::Prepare),
+            None if prepares_again && found.has_packages && self.file.packages.is_some() => {
+                Some(Action::InstallPackages)
+            }
             Some(lacks) if !lacks.images.is_empty() => Some(Action::AddImages),
             _ => None,
         };
         supply.into_iter().chain([becomes]).collect()
+    }
+
+    fn lacks_forwarding(&self, found: &HostFacts) -> bool {
+        found.lacks_ipv6_forwarding && self.file.has_ipv6_range()
+    }
+
+    /// Returns the note for a host that these actions make a node without the IPv6 forwarding that it needs.
+    pub(super) fn forwarding(&self, host: &HostSpec, found: &HostFacts, actions: &[Action]) -> Option<Note> {
+        let prepares = actions.contains(&Action::Prepare) || actions.contains(&Action::InstallPackages);
+        let becomes_node = actions.iter().any(|action| action.creates_node());
+        (becomes_node && !prepares && self.lacks_forwarding(found)).then(|| Note {
+            host: Some(host.name.clone()),
+            field: "kubeadm".into(),
+            message: "has an IPv6 range, but this host was prepared without IPv6 forwarding".into(),
+            help: "on the host, repeat `kubewright node prepare` with --ipv6, or set net.ipv6.conf.all.forwarding=1 permanently"
+                .into(),
+        })
     }
 
     /// Returns the step that updates the labels and taints of an existing node.

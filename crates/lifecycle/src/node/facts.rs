@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use super::drift::is_unsettled;
 pub use super::prepare::facts::INTERFACE;
-use super::prepare::{facts, sign_of_use};
+use super::prepare::{facts, parameters, sign_of_use};
 use super::readdress::{MoveNote, NodeAddresses, Relocation, Stage};
 use super::runtime_upgrade;
 use crate::endpoint::{proxy, reaches};
@@ -86,6 +86,9 @@ pub struct HostFacts {
     /// The kubelet comes from a package.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_packages: bool,
+    /// The machine is not a node yet, and its IPv6 forwarding is off or cannot be read.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_ipv6_forwarding: bool,
     /// The machine is not a kubeadm node but runs a kubelet or etcd, so it belongs to a cluster set up by another tool.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub serves_others: bool,
@@ -172,6 +175,7 @@ impl HostFacts {
             containerd: runtime_upgrade::installed_version(host).map(|version| version.to_string()),
             // If that is unknown, no bundle may replace the files. The download of the packages then reports the cause.
             has_packages: packages::is_kubelet_packaged(host).unwrap_or(true),
+            lacks_ipv6_forwarding: !is_node && lacks_ipv6_forwarding(host),
             serves_others: !is_node && serves_others(host),
             is_unsettled: is_unsettled(context),
             renews_certificates: renews_certificates(host),
@@ -185,6 +189,11 @@ impl HostFacts {
 
 fn is_default(addresses: &NodeAddresses) -> bool {
     *addresses == NodeAddresses::default()
+}
+
+fn lacks_ipv6_forwarding(host: &dyn Observe) -> bool {
+    let Ok(wrong) = parameters::wrong(host, true) else { return true };
+    wrong.iter().any(|it| it.name.starts_with("net.ipv6.") && it.name.ends_with("forwarding"))
 }
 
 fn renews_certificates(host: &dyn Observe) -> Option<bool> {
@@ -215,6 +224,16 @@ mod tests {
     use kubeadm::testbed::fake_host::FakeHost;
 
     use super::*;
+
+    #[test]
+    fn ipv6_forwarding_must_be_on_for_present_and_future_adapters() {
+        for (all, default, expected) in [("1", "1", false), ("0", "1", true), ("1", "0", true)] {
+            let mut machine = FakeHost::ready();
+            machine.file("/proc/sys/net/ipv6/conf/all/forwarding", all);
+            machine.file("/proc/sys/net/ipv6/conf/default/forwarding", default);
+            assert_eq!(lacks_ipv6_forwarding(&machine), expected, "{all} {default}");
+        }
+    }
 
     #[test]
     fn a_machine_that_serves_others_is_told_from_a_free_one() {
