@@ -52,8 +52,6 @@ pub struct Draft {
     pub origin: String,
     /// Whether the cluster is already running.
     pub exists: bool,
-    /// Whether the user has a bundle. Without one, a new cluster downloads Kubernetes.
-    pub has_bundle: bool,
     /// The Kubernetes version, such as `v1.37.0`.
     pub kubernetes_version: String,
     /// The control-plane endpoint, or `None` if the source has none.
@@ -77,7 +75,6 @@ impl Draft {
         Self {
             origin,
             exists: false,
-            has_bundle: false,
             kubernetes_version: Release::newest().tag(),
             endpoint: None,
             network: None,

@@ -37,11 +37,10 @@ impl Draft {
             "To install new hosts from packages of apt or dnf, in place of a bundle.",
             "# packages: {}".into(),
         );
-        if self.exists || !self.has_bundle {
+        if self.exists {
             section(
                 &format!(
-                    "Without Internet access, hosts get Kubernetes from a bundle. To make it: {create}\n\
-                     Then uncomment this line."
+                    "Without Internet access, hosts are added and upgraded from a bundle. To make it: {create}"
                 ),
                 format!("# bundle: {bundle}"),
             )

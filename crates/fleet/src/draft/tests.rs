@@ -139,10 +139,3 @@ fn a_running_cluster_is_described_as_it_is() {
         &[": the label node-role.kubernetes.io/x of free is not in the file", ": edits of manifests"],
     );
 }
-
-#[test]
-fn only_a_new_cluster_with_a_bundle_at_hand_names_one() {
-    let new = from_addresses(&["10.0.0.1".into()], &[], &Login::default());
-    let bundles = |exists, has_bundle| read_back(&Draft { exists, has_bundle, ..new.clone() }).bundle.0.len();
-    assert_eq!([bundles(false, false), bundles(false, true), bundles(true, true)], [0, 1, 0]);
-}

@@ -21,11 +21,6 @@ pub fn version_at_hand(host: &dyn Observe, named: &str) -> String {
     found.unwrap_or_else(|| Release::newest().tag())
 }
 
-/// Whether a cluster file would find a bundle of this name. Also true if that is unknown, so that `cluster apply` reports the cause.
-pub fn is_beside(host: &dyn Observe, cluster_file: &Path, name: &str) -> bool {
-    !matches!(host.info(&cluster_file.with_file_name(name)), Ok(None))
-}
-
 fn latest<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
     let minor = Release::newest().version.minor;
     let patch = |name: &str| {

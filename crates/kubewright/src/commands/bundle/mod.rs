@@ -29,7 +29,7 @@ use kubeadm::actions::bundled::{BundleRelease, ITSELF, Package, Pin, import_imag
 use serde_json::json;
 
 use additions::Additions;
-pub use at_hand::{is_beside, version_at_hand};
+pub use at_hand::version_at_hand;
 pub use containerd::fetch_runtime;
 use published::{News, Published, Wanted};
 use wanted_release::WantedRelease;

@@ -16,7 +16,7 @@ use serde::Deserialize;
 
 use super::{parse, sockets};
 use crate::cli::names::{self, Name};
-use crate::commands::bundle::{file_name, is_beside, version_at_hand};
+use crate::commands::bundle::{file_name, version_at_hand};
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
 use crate::env::variable;
@@ -152,7 +152,7 @@ fn describe(command: &Command<'_>) -> Result<Described, Failure> {
         (None, _, true) if !control_planes.is_empty() => {
             let mut draft = draft::from_addresses(&control_planes, &workers, &login);
             draft.kubernetes_version = version_at_hand(command.context.host, "");
-            return Ok(finish(command, draft));
+            return Ok(finish(draft));
         }
         (None, _, true) => "name at least one control-plane node",
         (None, _, false) => "name the hosts, or where they are described",
@@ -179,13 +179,11 @@ fn from_kubeconfig(command: &Command<'_>, path: &str, login: &Login) -> Result<D
         let client = client.map_err(|e| Failure::of(&e))?;
         Objects::read(&client).await.map_err(|e| Failure::of(&e))
     })??;
-    Ok(finish(command, draft::from_cluster(&objects, login)))
+    Ok(finish(draft::from_cluster(&objects, login)))
 }
 
-fn finish(command: &Command<'_>, mut draft: Draft) -> Described {
-    let bundle = file_name(&draft.kubernetes_version);
-    draft.has_bundle = is_beside(command.context.host, &target(command), &bundle);
-    let file = draft.to_yaml(&bundle);
+fn finish(draft: Draft) -> Described {
+    let file = draft.to_yaml(&file_name(&draft.kubernetes_version));
     let notes = draft.notes.into_iter().map(|Fault { place, message, .. }| Note { place, message });
     Described { file, notes: notes.collect(), companions: draft.companions }
 }
@@ -193,7 +191,7 @@ fn finish(command: &Command<'_>, mut draft: Draft) -> Described {
 /// Like `finish`, for a draft from another tool's file. Adds notes for everything that `cluster plan` would reject.
 fn finish_other(command: &Command<'_>, mut draft: Draft) -> Described {
     draft.leave_out_companions(|companion| obstacle(command, companion));
-    let mut described = finish(command, draft);
+    let mut described = finish(draft);
     let path = target(command);
     let checked = parse(command, &path, &described.file)
         .and_then(|file| file.check_new_cluster(&path).map_err(|e| Failure::of(&e)));
@@ -228,7 +226,7 @@ fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Desc
     let (fields, left) =
         draft::of_features(&connection.query(&Question::FoundFeatures).map_err(|e| Failure::of(&e))?);
     let left = left.into_iter().map(|message| Note { place: None, message });
-    let Described { file, notes, companions } = finish(command, draft);
+    let Described { file, notes, companions } = finish(draft);
     Ok(Described {
         file: file + &fields,
         notes: notes.into_iter().chain(said).chain(left).collect(),

@@ -18,7 +18,7 @@ use super::departure::dismiss;
 use super::listed::{Listed, foreign_nodes, refuse_names};
 use super::{agree, beyond, chosen, count, existing, failed, machines, names_of, open, path, unnamed};
 use crate::cli::names;
-use crate::commands::bundle::{file_name, is_beside, version_at_hand};
+use crate::commands::bundle::{file_name, version_at_hand};
 use crate::commands::cluster::apply::{Agreement, Scope, carry_out};
 use crate::commands::cluster::record::{Record, by_hand};
 use crate::commands::cluster::{batches, connect, parse, usage, warn};
@@ -133,7 +133,7 @@ fn check_size(
     let written = Hosts::read(&record.text).filter(|written| !written.is_begun());
     let text = match written {
         Some(_) => enlist(record, &hosts),
-        None => Some(describe(command, record, provider, &hosts, &Answer::default())),
+        None => Some(describe(command, provider, &hosts, &Answer::default())),
     };
     // Other faults of the file are reported later.
     let Some(file) = text.and_then(|text| ClusterFile::parse(&record.path, &text).ok()) else {
@@ -211,7 +211,7 @@ pub(super) fn admit(
     let awaited: BTreeSet<&str> = later.iter().map(|machine| machine.name.as_str()).collect();
     let complete = |record: &Record| -> Result<(ClusterFile, String), Failure> {
         let text = if record.hosts()?.is_begun() {
-            with_others(record, &new, &describe(command, record, provider, &new, answer))
+            with_others(record, &new, &describe(command, provider, &new, answer))
         } else {
             enlist(record, &new)
         };
@@ -293,7 +293,6 @@ fn with_others(record: &Record, new: &[HostSpec], text: &str) -> Option<String> 
 /// Generates the file of a new cluster.
 fn describe(
     command: &Command<'_>,
-    record: &Record,
     provider: &MachineProvider,
     hosts: &[HostSpec],
     answer: &Answer,
@@ -313,7 +312,6 @@ fn describe(
         "" => file_name(&draft.kubernetes_version),
         bundle => bundle.to_owned(),
     };
-    draft.has_bundle = !named.is_empty() || is_beside(command.context.host, &record.path, &bundle);
     let mut text = draft.to_yaml(&bundle);
     text.push_str(&format!(
         "\n# Who makes the machines, for: kubewright cluster up, scale, down\n{}",
