@@ -55,9 +55,10 @@ pub use node_layer::{
 };
 pub use processor::Processor;
 use program::{
-    AGNHOST, Build, CONFORMANCE, FLANNEL, KUBEADM, KUBEADM_CLUSTER_TESTS, KUBEADM_COMMAND_TESTS, KUBERNETES,
+    AGNHOST, Build, CONFORMANCE, KUBEADM, KUBEADM_CLUSTER_TESTS, KUBEADM_COMMAND_TESTS, KUBERNETES,
     TEST_PROGRAMS,
 };
+pub use programs::FlannelRelease;
 use programs::{FlannelPrograms, Programs};
 use release::Release;
 pub use release::UnknownRelease;
@@ -304,12 +305,22 @@ pub fn ensure_flannel(
     version: &str,
     progress: &mut dyn Progress,
 ) -> Result<Vec<Image>, ComponentsError> {
-    let (release, go, root) = begin(cache, version, &FLANNEL, progress)?;
+    ensure_flannel_release(cache, version, FlannelRelease::Current, progress)
+}
+
+/// Returns the images of a release of Flannel. `version` is the Kubernetes version.
+pub fn ensure_flannel_release(
+    cache: &Path,
+    version: &str,
+    flannel: FlannelRelease,
+    progress: &mut dyn Progress,
+) -> Result<Vec<Image>, ComponentsError> {
+    let (release, go, root) = begin(cache, version, flannel.build(), progress)?;
     news::follow(progress, |reporter| {
         let cache = Cache::new(&root, reporter);
-        let programs = FlannelPrograms::ensure(&cache, &go, &release)?;
+        let programs = FlannelPrograms::ensure(&cache, &go, &release, flannel.build())?;
         let rootfs = rootfs::ensure(&cache, Debian::USUAL)?;
-        image::ensure_flannel(&cache, &go.architecture, &programs, &rootfs)
+        image::ensure_flannel(&cache, &go.architecture, flannel, &programs, &rootfs)
     })
 }
 

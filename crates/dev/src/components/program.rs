@@ -324,6 +324,14 @@ pub(super) const FLANNEL: Build = Build {
     seconds: 120,
 };
 
+/// The Flannel that clusters of Kubewright 0.3.0 run.
+pub(super) const FORMER_FLANNEL: Build = Build {
+    version: "v0.28.11",
+    programs: &[program("flanneld", "github.com/flannel-io/flannel", VERSION, "v0.28.11")],
+    variables: &["github.com/flannel-io/flannel/pkg/version.Version=v0.28.11"],
+    ..FLANNEL
+};
+
 /// The CNI plugin that connects each Pod to Flannel. This is the last version that was published as a part of
 /// the CNI plugins. With the newer library it understands the configuration in today's manifest.
 pub(super) const FLANNEL_PLUGIN: Build = Build {

@@ -9,7 +9,8 @@ use super::cache::Cache;
 use super::estimate::Estimate;
 use super::go::Go;
 use super::program::{
-    AGNHOST, Build, CNI_PLUGINS, CONTAINERD, COREDNS, ETCD, FLANNEL, FLANNEL_PLUGIN, KUBERNETES, RUNC,
+    AGNHOST, Build, CNI_PLUGINS, CONTAINERD, COREDNS, ETCD, FLANNEL, FLANNEL_PLUGIN, FORMER_FLANNEL,
+    KUBERNETES, RUNC,
 };
 use super::release::Release;
 use super::{packaged, pause};
@@ -77,6 +78,32 @@ impl Programs {
     }
 }
 
+/// A release of Flannel that can be compiled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FlannelRelease {
+    /// The release that new clusters get.
+    Current,
+    /// The release that clusters of Kubewright 0.3.0 run.
+    Former,
+}
+
+impl FlannelRelease {
+    /// All releases, beginning with the default.
+    pub const ALL: [Self; 2] = [Self::Current, Self::Former];
+
+    /// Flannel's version, with its `v`.
+    pub fn version(self) -> &'static str {
+        self.build().version
+    }
+
+    pub(super) fn build(self) -> &'static Build {
+        match self {
+            Self::Current => &FLANNEL,
+            Self::Former => &FORMER_FLANNEL,
+        }
+    }
+}
+
 /// The directories of Flannel's programs, which are built only on request.
 #[derive(Debug)]
 pub(super) struct FlannelPrograms {
@@ -85,10 +112,15 @@ pub(super) struct FlannelPrograms {
 }
 
 impl FlannelPrograms {
-    pub fn ensure(cache: &Cache, go: &Go, release: &Release) -> Result<Self, ComponentsError> {
-        cache.reporter.ahead(go.estimate(cache, release, &[&FLANNEL, &FLANNEL_PLUGIN]));
+    pub fn ensure(
+        cache: &Cache,
+        go: &Go,
+        release: &Release,
+        daemon: &Build,
+    ) -> Result<Self, ComponentsError> {
+        cache.reporter.ahead(go.estimate(cache, release, &[daemon, &FLANNEL_PLUGIN]));
         Ok(Self {
-            daemon: go.ensure(cache, release, &FLANNEL)?,
+            daemon: go.ensure(cache, release, daemon)?,
             plugin: go.ensure(cache, release, &FLANNEL_PLUGIN)?,
         })
     }

@@ -16,11 +16,11 @@ use std::path::{Path, PathBuf};
 use super::ComponentsError;
 use super::cache::{Cache, Entry, Key};
 use super::files;
-use super::programs::{FlannelPrograms, Programs};
+use super::programs::{FlannelPrograms, FlannelRelease, Programs};
 use super::release::Release;
 use layer::{PROGRAM, Tree};
 use layout::{Packed, Process};
-use recipe::{FLANNEL, Origin, RECIPES, Recipe};
+use recipe::{FLANNEL, FORMER_FLANNEL, Origin, RECIPES, Recipe};
 pub use reference::OtherImages;
 
 /// An image of a Kubernetes release.
@@ -71,14 +71,18 @@ pub(super) fn of_kubeadm(release: &Release) -> Vec<String> {
 pub(super) fn ensure_flannel(
     cache: &Cache,
     architecture: &str,
+    flannel: FlannelRelease,
     programs: &FlannelPrograms,
     rootfs: &Path,
 ) -> Result<Vec<Image>, ComponentsError> {
-    let make = |recipe: &Recipe<FlannelPrograms>| {
-        let reference = recipe.reference.to_owned();
-        ensure_image(cache, recipe, reference, architecture, programs, rootfs)
+    let make = |(recipe, former): (&Recipe<FlannelPrograms>, &str)| {
+        let reference = match flannel {
+            FlannelRelease::Current => recipe.reference,
+            FlannelRelease::Former => former,
+        };
+        ensure_image(cache, recipe, reference.to_owned(), architecture, programs, rootfs)
     };
-    FLANNEL.iter().map(make).collect()
+    FLANNEL.iter().zip(FORMER_FLANNEL).map(make).collect()
 }
 
 /// Returns an image, and builds it if it is not cached.

@@ -128,6 +128,10 @@ pub(super) const FLANNEL: &[Recipe<FlannelPrograms>] = &[
     },
 ];
 
+/// The names of Flannel's images in the release that clusters of Kubewright 0.3.0 run, in the order of [`FLANNEL`].
+pub(super) const FORMER_FLANNEL: [&str; FLANNEL.len()] =
+    ["ghcr.io/flannel-io/flannel:v0.28.11", "ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1"];
+
 /// Flannel changes packet filter rules, and copies its configuration to the node with a program that works like `cp`.
 const FLANNEL_TOOLS: Tools = Tools {
     programs: &["usr/sbin/xtables-nft-multi", "usr/bin/cp"],

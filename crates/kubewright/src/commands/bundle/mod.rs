@@ -255,11 +255,11 @@ pub(super) fn compiled_release(named: &str) -> Result<String, Failure> {
 }
 
 fn compile(command: &Command<'_>, named: &str) -> Result<Contents, Failure> {
-    let has_flannel = additions::require_compilable(command)?;
+    let flannel = additions::require_compilable(command)?;
     let version = compiled_release(named)?;
     let set = components::ensure(&private_cache(command.context)?, &version, &mut *command.progress());
     let set = set.map_err(unavailable)?;
-    let images = if has_flannel { additions::compile_flannel(command, &version)? } else { Vec::new() };
+    let images = flannel.map_or(Ok(Vec::new()), |it| additions::compile_flannel(command, &version, it))?;
     Ok((version, of_components(&set).map(|contents| contents.into_iter().chain(images).collect()), None))
 }
 
