@@ -7,9 +7,23 @@ use crate::cli::place::Place;
 use crate::cli::tree::shared::HELP;
 
 /// The global flags, then one line for each command with its flags. `tests/stored/README.md` says how it was made.
-const COMMANDS: [(&str, usize); 2] = [
+const COMMANDS: [(&str, usize); 3] = [
     (include_str!("../../../../../tests/stored/v1/commands.txt"), 188),
     (include_str!("../../../../../tests/stored/v2/commands.txt"), 274),
+    (include_str!("../../../../../tests/stored/v3/commands.txt"), 282),
+];
+/// The commands of 0.3.0 that its help does not show. Units, DaemonSets and Kubewright itself run them.
+const HIDDEN: [&str; 10] = [
+    "cluster agent",
+    "cluster patches",
+    "conformance inside /srv/tests",
+    "dev provider list",
+    "doctor notify /usr/bin/true --kubeconfig admin.conf",
+    "endpoint proxy run",
+    "etcd sandbox",
+    "upgrade settle -o json",
+    "windows start flannel --address 10.0.0.21 --node-name w1 --pod-network-cidr 10.244.0.0/16 --service-cidr 10.96.0.0/12",
+    "windows start kube-proxy --address 10.0.0.21 --node-name w1",
 ];
 /// The systemd service that the first release writes for scheduled snapshots.
 const SERVICE: &str =
@@ -20,6 +34,15 @@ fn every_released_command_and_flag_is_there() {
     for (text, count) in COMMANDS {
         assert_eq!(text.lines().skip(1).count(), count);
         assert_eq!(missing(text), [""; 0]);
+    }
+}
+
+#[test]
+fn every_released_hidden_command_is_understood() {
+    for line in HIDDEN {
+        let words: Vec<&str> = line.split(' ').collect();
+        let Parsed::Run(invocation) = parse_as(CalledAs::Kubewright, &words) else { panic!("{line}") };
+        assert!(invocation.command.len() > 1, "{line}");
     }
 }
 
