@@ -2,7 +2,7 @@
 
 /// A machine with a runtime.
 pub struct Case {
-    /// Its name for `--runtime`.
+    /// Its name on the command line.
     pub name: &'static str,
     /// The Debian packages that install the runtime.
     pub packages: &'static [&'static str],
