@@ -27,6 +27,11 @@ const OTHERS: [(&str, &str); 4] = [
     ("cluster.x-k8s.io", "Cluster API"),
 ];
 
+/// Whether a document is the file of `kubewright cluster`.
+pub(super) fn is_cluster_file(document: &PlacedType) -> bool {
+    document.gvk.group == "kubewright.dev" && document.gvk.kind == "Cluster"
+}
+
 impl ConfigError {
     /// Lists every problem that this error stands for.
     pub fn details(&self) -> Vec<Detail> {
@@ -114,6 +119,9 @@ fn unknown(document: &PlacedType) -> Detail {
     let GroupVersionKind { group, kind, .. } = &document.gvk;
     let (message, suggestion) = match OTHERS.iter().find(|(other, _)| other == group) {
         Some((_, tool)) => (format!("this is a configuration of {tool} ({group}), not of kubeadm"), None),
+        None if is_cluster_file(document) => {
+            ("this is a cluster file, not a configuration of kubeadm".to_owned(), None)
+        }
         None => {
             let message = format!("there is no such kind in {}", document.gvk.api_version());
             (message, registry::meant(&document.gvk))

@@ -10,7 +10,7 @@ use thiserror::Error;
 use yaml::Span;
 
 use super::api_version::known_versions;
-use super::details::Detail;
+use super::details::{Detail, is_cluster_file};
 use super::documents::{ConfigDocument, GroupVersionKind};
 use super::finding::{Finding, aggregate};
 use super::go_text::quote;
@@ -221,6 +221,9 @@ impl Explain for ConfigError {
             Self::OldVersion { document, .. } if registry::is_component_kind(&document.gvk.kind) => {
                 self.suggestions()
             }
+            Self::UnknownTypes(documents) if documents.iter().any(is_cluster_file) => {
+                Some("to check a cluster file and its hosts: kubewright cluster plan FILE".into())
+            }
             Self::UnknownTypes(documents) if documents.iter().all(|document| document.gvk.group != GROUP) => {
                 Some("create a file to start from: kubeadm config print init-defaults".into())
             }
@@ -282,5 +285,18 @@ mod tests {
             help.contains("versions of kubeadm.k8s.io: v1beta4") && help.contains("v1beta3 (kubeadm v1.36)"),
             "{help}"
         );
+    }
+
+    #[test]
+    fn a_cluster_file_is_named_and_keeps_the_message_of_kubeadm() {
+        let gvk = GroupVersionKind {
+            group: "kubewright.dev".into(),
+            version: "v1alpha1".into(),
+            kind: "Cluster".into(),
+        };
+        let error = ConfigError::UnknownTypes(vec![PlacedType { gvk, source: "a.yaml".into(), line: 1 }]);
+        assert!(error.details().iter().any(|detail| detail.message.starts_with("this is a cluster file")));
+        assert!(error.help().is_some_and(|help| help.ends_with("kubewright cluster plan FILE")));
+        assert!(error.to_string().starts_with("unknown configuration APIs"));
     }
 }
