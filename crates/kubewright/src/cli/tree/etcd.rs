@@ -214,7 +214,7 @@ const RESTORE: Command = Command::run(
         ),
         Flag::text("key-file", "", "File with the key that decrypts the snapshot, and the saved certificates and keys."),
         Flag::text("node-name", "", "On a machine without a control plane: the name that it is going to have. Default: its host name."),
-        Flag::text("apiserver-advertise-address", "", "On such a machine: the address that it is going to have. Default: as 'init' chooses."),
+        Flag::text("apiserver-advertise-address", "", "On a machine without a control plane: the address that it is going to have. Default: as 'init' chooses."),
         Flag::switch(
             "force",
             "Restore even if etcd is working (all newer data is lost), or if the snapshot has a different CA.",
