@@ -21,11 +21,13 @@ pub const REFERENCE: &str = "reference";
 pub const OURS: &str = "ours";
 
 /// Archives the files, without the kubelet's own state, which changes as Pods come and go. That includes its temporary
-/// files, named with a dot and a number, which exist during a write or after an interrupted one. It also includes a superseded
-/// client certificate, which a kubelet leaves if it is restarted at the wrong moment. tar is retried, because it fails if the
-/// kubelet writes something meanwhile.
+/// files, named with a dot and a number, which exist during a write or after an interrupted one. Of the kubelet's client
+/// certificates, only the first complete one counts, and the link is pointed at it: on a busy host, the kubelet replaces that of
+/// `init` before `init` ends. tar is retried, because it fails if the kubelet writes something meanwhile.
 const PACK: &str = "cd / && tries=0; until tar --create --file /run/kept.tar --sort=name \
-    $(ls var/lib/kubelet/pki/kubelet-client-2* 2>/dev/null | head --lines=-1 | sed s/^/--exclude=/) \
+    $(set var/lib/kubelet/pki/kubelet-client-2*; first=$(grep -ls 'END.*KEY' $@ | head --lines=1); \
+    for file; do [ $file = \"$first\" ] || echo --exclude=$file; done) \
+    --transform='s/kubelet-client-2[-0-9]*/kubelet-client-2000-01-01-00-00-00/' \
     --exclude='var/lib/kubelet/*_state' --exclude='var/lib/kubelet/.[0-9]*' --exclude='var/lib/kubelet/checkpoints/*' \
     --exclude='var/lib/kubelet/device-plugins/*' --exclude='var/lib/kubelet/image_manager/*' \
     --exclude='var/lib/kubelet/plugins/*' --exclude='var/lib/kubelet/plugins_registry/*' \
