@@ -47,9 +47,9 @@ pub const FLAGS: &[Flag] = &[
     },
 ];
 
-/// Selects the cases that are compared with each older release: those about configuration files. `cargo xtask campaign
-/// releases` compares the rest.
-const OLDER_RELEASES: &str = "files/config/,files/v1beta3/";
+/// Selects the cases that are compared with the previous release: those about configuration files. `cargo xtask campaign
+/// releases` compares the rest, and the other releases, each of which takes minutes to compile.
+const CASES_OF_PREVIOUS_RELEASE: &str = "files/config/,files/v1beta3/";
 
 const LOWEST_PRIORITY: i32 = 19;
 
@@ -127,7 +127,7 @@ fn build_components_meanwhile(mut progress: &Progress) {
     }
 }
 
-/// Gives the program and the kubeadm of each release the same input.
+/// Gives the program and the kubeadm of the two newest releases the same input.
 fn compare(
     lab: &Lab,
     set: &ComponentSet,
@@ -146,10 +146,15 @@ fn compare(
         filter: "",
     };
     differential::run(newest, &mut report)?;
-    for version in components::releases().filter(|version| version != DEFAULT_VERSION) {
+    if let Some(version) = components::releases().find(|version| version != DEFAULT_VERSION) {
         tell(&format!("a part of them against {version}"));
         let reference = components::ensure_reference(&lab.dirs().cache, &version, &mut progress)?;
-        let older = Comparison { version: &version, reference: &reference, filter: OLDER_RELEASES, ..newest };
+        let older = Comparison {
+            version: &version,
+            reference: &reference,
+            filter: CASES_OF_PREVIOUS_RELEASE,
+            ..newest
+        };
         differential::run(older, &mut report)?;
     }
     Ok(report)
