@@ -3,6 +3,7 @@
 use super::PHASE;
 use super::pairs::{Arm, Pair};
 use super::statistics::{Ratio, Summary};
+use super::target::Target::{self, Floor, NineOfTen, OfKubeadm};
 use super::{floor, phases};
 use crate::documents::records::MISSED;
 
@@ -12,9 +13,6 @@ pub type Circumstances = [(&'static str, String)];
 /// If `mark-control-plane` takes more seconds than this, the node has missed a registration attempt. kubeadm polls every
 /// half second. A node that misses the kubelet's attempt at 3.1 s waits for the one at 6.3 s.
 const SLOT_MISSED: f64 = 2.0;
-
-/// A time that is at most this multiple of its floor counts as done. A floor above the time shows nothing.
-const NEAR_THE_FLOOR: f64 = 1.1;
 
 /// The unit in which a quantity is printed.
 #[derive(Clone, Copy)]
@@ -42,7 +40,7 @@ struct Row {
     quantity: &'static str,
     title: &'static str,
     unit: Unit,
-    target: Option<f64>,
+    target: Option<Target>,
 }
 
 const fn row(
@@ -50,43 +48,43 @@ const fn row(
     quantity: &'static str,
     title: &'static str,
     unit: Unit,
-    target: Option<f64>,
+    target: Option<Target>,
 ) -> Row {
     Row { measure, quantity, title, unit, target }
 }
 
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
-    row("init", "exit", "`init`, to exit (s)", Unit::Seconds, Some(0.6)),
+    row("init", "exit", "`init`, to exit (s)", Unit::Seconds, Some(Floor)),
     row("init", "ready", "`init`, to exit and node Ready (s)", Unit::Seconds, None),
     row("init", "cpu", "`init`, processor time of the program (s)", Unit::Seconds, None),
-    row("early-join", "exit", "`join` right after `init`, to exit (s)", Unit::Seconds, Some(0.2)),
+    row("early-join", "exit", "`join` right after `init`, to exit (s)", Unit::Seconds, Some(Floor)),
     row("early-join", "ready", "`join` right after `init`, to exit and node Ready (s)", Unit::Seconds, None),
-    row("join", "exit", "`join`, cluster at rest, to exit (s)", Unit::Seconds, Some(0.8)),
+    row("join", "exit", "`join`, cluster at rest, to exit (s)", Unit::Seconds, Some(OfKubeadm(0.8))),
     row("join", "ready", "`join`, cluster at rest, to exit and node Ready (s)", Unit::Seconds, None),
-    row("control-plane-join", "exit", "`join --control-plane`, to exit (s)", Unit::Seconds, Some(0.4)),
+    row("control-plane-join", "exit", "`join --control-plane`, to exit (s)", Unit::Seconds, Some(NineOfTen(0.45))),
     row("control-plane-join", "ready", "`join --control-plane`, to exit and node Ready (s)", Unit::Seconds, None),
-    row("init", "reset", "`reset` of the only control-plane node (s)", Unit::Seconds, Some(1.0)),
-    row("control-plane-join", "reset", "`reset` of a second control-plane node (s)", Unit::Seconds, Some(1.0)),
-    row("join", "reset", "`reset` of a worker (s)", Unit::Seconds, Some(1.0)),
+    row("init", "reset", "`reset` of the only control-plane node (s)", Unit::Seconds, Some(OfKubeadm(1.0))),
+    row("control-plane-join", "reset", "`reset` of a second control-plane node (s)", Unit::Seconds, Some(OfKubeadm(1.0))),
+    row("join", "reset", "`reset` of a worker (s)", Unit::Seconds, Some(OfKubeadm(1.0))),
     row("join", "cpu", "`join`, processor time of the program (s)", Unit::Seconds, None),
-    row("certs", "exit", "`init phase certs all`, RSA-2048 (s)", Unit::Seconds, Some(0.55)),
+    row("certs", "exit", "`init phase certs all`, RSA-2048 (s)", Unit::Seconds, Some(OfKubeadm(0.55))),
     row("certs", "cpu", "the same, processor time (s)", Unit::Seconds, None),
     row("certs-ecdsa", "exit", "`init phase certs all`, ECDSA-P256 (s)", Unit::Seconds, None),
     row("certs-ecdsa", "cpu", "the same, processor time (s)", Unit::Seconds, None),
-    row("start-up", "exit", "`version -o short` (ms)", Unit::Milliseconds, Some(0.10)),
-    row("migrate", "exit", "`config migrate` (ms)", Unit::Milliseconds, Some(0.15)),
-    row("images", "exit", "`config images list` (ms)", Unit::Milliseconds, Some(0.15)),
-    row("token", "exit", "`token generate` (ms)", Unit::Milliseconds, Some(0.15)),
-    row("expiration", "exit", "`certs check-expiration` (ms)", Unit::Milliseconds, Some(0.15)),
-    row("init", "memory", "peak memory, `init` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
-    row("join", "memory", "peak memory, `join` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
-    row("start-up", "memory", "peak memory, `version` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
-    row("migrate", "memory", "peak memory, `config migrate` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
-    row("images", "memory", "peak memory, `config images list` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
-    row("token", "memory", "peak memory, `token generate` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
-    row("expiration", "memory", "peak memory, `certs check-expiration` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
-    row("size", "bytes", "stripped program (MB)", Unit::Megabytes, Some(0.25)),
+    row("start-up", "exit", "`version -o short` (ms)", Unit::Milliseconds, Some(OfKubeadm(0.10))),
+    row("migrate", "exit", "`config migrate` (ms)", Unit::Milliseconds, Some(OfKubeadm(0.15))),
+    row("images", "exit", "`config images list` (ms)", Unit::Milliseconds, Some(OfKubeadm(0.15))),
+    row("token", "exit", "`token generate` (ms)", Unit::Milliseconds, Some(OfKubeadm(0.15))),
+    row("expiration", "exit", "`certs check-expiration` (ms)", Unit::Milliseconds, Some(OfKubeadm(0.15))),
+    row("init", "memory", "peak memory, `init` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
+    row("join", "memory", "peak memory, `join` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
+    row("start-up", "memory", "peak memory, `version` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
+    row("migrate", "memory", "peak memory, `config migrate` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
+    row("images", "memory", "peak memory, `config images list` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
+    row("token", "memory", "peak memory, `token generate` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
+    row("expiration", "memory", "peak memory, `certs check-expiration` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
+    row("size", "bytes", "stripped program (MB)", Unit::Megabytes, Some(OfKubeadm(0.25))),
 ];
 
 /// Renders everything that was measured.
@@ -121,16 +119,9 @@ fn render_row(row: &Row, pairs: &[Pair]) -> String {
         return format!("| {} | 0 | not measured | | | | |\n", row.title);
     };
     let floor = floor::median(pairs, row.quantity);
-    let target = match row.target {
-        None => String::new(),
-        Some(target) if ratio.median <= target => format!("{target:.2}, met"),
-        Some(target)
-            if floor.is_some_and(|floor| (floor..=floor * NEAR_THE_FLOOR).contains(&ours.median)) =>
-        {
-            format!("{target:.2}, at the floor")
-        }
-        Some(target) => format!("{target:.2}, {MISSED}"),
-    };
+    let verdict =
+        |target: Target| target.render(&values, floor).unwrap_or_else(|| format!("no floor, {MISSED}"));
+    let target = row.target.map(verdict).unwrap_or_default();
     format!(
         "| {} | {} | {} | {} | {} | {} | {target} |\n",
         row.title,
@@ -227,7 +218,7 @@ mod tests {
 
     #[track_caller]
     fn check(target: f64, pairs: &[Pair], expected: &str) {
-        let row = row("m", "exit", "it", Unit::Seconds, Some(target));
+        let row = row("m", "exit", "it", Unit::Seconds, Some(OfKubeadm(target)));
         assert_eq!(render_row(&row, pairs), expected);
     }
 

@@ -16,6 +16,7 @@ mod start_up;
 pub mod state;
 pub mod statistics;
 mod store;
+mod target;
 mod timed;
 
 use std::path::{Path, PathBuf};
