@@ -11,13 +11,16 @@ use host::{Host, HostError};
 use super::{DIRECTORY, program};
 
 /// The permanent services and their commands. The upgrade guard is not listed, because it ends with its upgrade.
-const STAYING: [(&str, &str); 6] = [
+const STAYING: [(&str, &str); 9] = [
     ("kubewright-approver.service", " kubewright certs kubelet-serving approve"),
     ("kubewright-certs-renewal.service", " kubewright certs renew due"),
     ("kubewright-doctor.service", " kubewright doctor notify"),
     ("kubewright-endpoint-refresh.service", " kubewright endpoint proxy refresh"),
     ("kubewright-proxy.service", " kubewright endpoint proxy run"),
     ("kubewright-etcd-snapshot.service", " kubewright etcd snapshot save"),
+    ("kubewright-etcd-backup.service", " kubewright etcd snapshot send"),
+    ("kubewright-etcd-drill.service", " kubewright etcd drill"),
+    ("kubewright-selfhosting.service", " kubewright alpha selfhosting"),
 ];
 
 /// Points units at this binary if theirs can be changed by users other than root, or is a copy of an earlier release. Their
@@ -59,6 +62,7 @@ mod tests {
 
     use super::*;
     use crate::plan::overlay::Overlay;
+    use crate::situation::Feature;
     use crate::testbed::fake_host::FakeHost;
 
     /// The text that the first release wrote.
@@ -66,6 +70,14 @@ mod tests {
         format!(
             "[Unit]\nDescription=Does it\n\n[Service]\nType=oneshot\nExecStart=@{program} kubewright {words}\n"
         )
+    }
+
+    #[test]
+    fn the_timers_of_all_features_are_listed() {
+        for timer in Feature::ALL.iter().flat_map(|it| [it.owns().timers, it.owns().lasting_timers].concat())
+        {
+            assert!(STAYING.iter().any(|(name, _)| *name == format!("{timer}.service")), "{timer}");
+        }
     }
 
     #[test]
@@ -99,6 +111,8 @@ mod tests {
         check(approver, APPROVE, COPY, "/tmp/kubewright", COPY);
         check(approver, APPROVE, installed, "/tmp/kubewright", installed);
         check("kubewright-doctor.service", "doctor notify /usr/local/bin/page", COPY, installed, installed);
+        check("kubewright-etcd-backup.service", "etcd snapshot send --if-due", COPY, installed, installed);
+        check("kubewright-etcd-drill.service", "etcd drill --if-due", COPY, "/tmp/kubewright", COPY);
         check("kubewright-etcd-snapshot.service", SAVE, "/tmp/kubewright", installed, installed);
         check(
             "kubewright-endpoint-refresh.service",
