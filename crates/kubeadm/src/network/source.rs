@@ -131,7 +131,7 @@ impl Source {
         }
         if let Self::Known(choice, None) = self
             && choice.network.name == FLANNEL.name
-            && former_flannel::has_images(context.host).await
+            && former_flannel::is_preferred(context).await
         {
             return parse(Self::Known(choice, Some(former_flannel::VERSION.into())).text(context).await?);
         }
