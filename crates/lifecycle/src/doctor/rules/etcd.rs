@@ -139,7 +139,7 @@ fn alarms(look: &Look<'_>) -> Vec<Fault> {
                     .repair("then allow writes again", DISARM)
             }
             None if alarm.kind != AlarmKind::NoSpace => Fault::cause(Part::Etcd, code, alarm.to_string())
-                .inspect("compare the members", STATUS)
+                .repair("compare the members, and allow writes again if their data is the same", DISARM)
                 .decide("replace the member whose data differs, or restore a snapshot"),
             None => Fault::cause(Part::Etcd, code, alarm.to_string())
                 .repair("free the unused space", "kubewright etcd defrag --compact")
