@@ -49,8 +49,8 @@ fn run() -> ExitCode {
     if IS_WINDOWS {
         host = host.also_searching(WINDOWS_PROGRAMS_DIR);
     } else if called_as.does(Difference::SearchesOptBin) {
-        // `node prepare` installs programs there if it has to, and the `PATH` of `sudo` may lack that directory.
-        host = host.also_searching(layout::APART);
+        // `node prepare` installs programs there, and the `PATH` of `sudo` may lack both directories.
+        host = host.also_searching(layout::LOCAL_PROGRAMS).also_searching(layout::APART);
     }
     let host = WatchedHost::new(&host);
     let asked = ReleaseInputs {

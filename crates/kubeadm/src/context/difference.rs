@@ -44,8 +44,8 @@ pub enum Difference {
     /// - why: these shells run on Linux too
     CompletesInMoreShells,
     /// - kubeadm: finds programs in the search path
-    /// - kubewright: also in `/opt/bin`
-    /// - why: `node prepare` may install programs there, and `sudo` may not search it
+    /// - kubewright: also in `/usr/local/bin` and `/opt/bin`
+    /// - why: `node prepare` may install programs there, and `sudo` may not search them
     SearchesOptBin,
 
     // Output
