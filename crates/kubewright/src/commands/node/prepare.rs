@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use host::Code;
+use kubeadm::Event;
 use lifecycle::node::prepare::{
     Obstacle, Preparation, PrepareOutcome, PrepareRequest, Prepared, Repository, ServiceRoute, Source,
     prepare,
@@ -131,6 +132,11 @@ fn source(command: &Command<'_>) -> Result<Source, Failure> {
         return Err(usage(
             &format!("--{name} has a meaning only with --packages"),
             "remove it, or add --packages",
+        ));
+    }
+    if !path.is_empty() && flags.changed(names::KUBERNETES_VERSION) {
+        command.context.tell(Event::warning(
+            "--kubernetes-version has no effect with --bundle; the host gets the bundle's version",
         ));
     }
     let (path, pin) = match path {
