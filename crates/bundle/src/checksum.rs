@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 
-use sha2::{Digest, Sha256};
+use aws_lc_rs::digest::{Context, SHA256};
 
 use crate::Entry;
 
@@ -10,10 +10,17 @@ use crate::Entry;
 const BUFFER_SIZE: usize = 256 << 10;
 
 /// The size and the SHA-256 of the parts that were added.
-#[derive(Debug, Default)]
+#[derive(Clone)]
 pub struct Checksum {
     pub(crate) size: u64,
-    hash: Sha256,
+    /// aws-lc is fast also on processors that have no instructions for SHA-256.
+    hash: Context,
+}
+
+impl Default for Checksum {
+    fn default() -> Self {
+        Self { size: 0, hash: Context::new(&SHA256) }
+    }
 }
 
 impl Checksum {
@@ -44,7 +51,8 @@ impl Checksum {
         self.size == entry.size && self.sha256() == entry.sha256
     }
 
-    pub(crate) fn sha256(self) -> String {
-        self.hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    /// The digest in hexadecimal.
+    pub fn sha256(self) -> String {
+        self.hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
     }
 }

@@ -59,7 +59,10 @@ pub fn write(
         let content = contents.iter().find(|content| content.path == entry.path).ok_or_else(damaged)?;
         target.write_all(&frame::header(&entry.path, entry.mode, entry.size)?)?;
         if !Checksum::of_copy(content.source.open()?, &mut *target)?.matches(entry) {
-            return Err(damaged());
+            return Err(match &content.source {
+                Source::Verified { path, .. } => BundleError::Changed { path: path.clone() },
+                _ => damaged(),
+            });
         }
         target.write_all(&vec![0; frame::padding(entry.size)])?;
     }
@@ -87,27 +90,27 @@ pub fn create(
         reason = "it goes where its maker wants it, on no host that is cared for"
     )]
     let mut file = io::BufWriter::new(File::create(partial)?);
-    let digest = write(&mut file, kubernetes_version, architecture, contents)?;
+    let written = write(&mut file, kubernetes_version, architecture, contents);
     if is_stream {
-        return Ok(digest);
+        return written;
     }
+    #[allow(clippy::disallowed_methods, reason = "as above")]
+    let digest = written.inspect_err(|_| _ = std::fs::remove_file(partial))?;
     file.get_ref().sync_all()?;
     #[allow(clippy::disallowed_methods, reason = "as above")]
     std::fs::rename(partial, path)?;
     Ok(digest)
 }
 
-fn describe(content: &Content) -> Result<Entry, BundleError> {
-    let checksum =
-        Checksum::of_copy(content.source.open()?, io::sink()).map_err(|e| content.source.unreadable(e))?;
-    let (path, mode) = (content.path.clone(), content.mode);
-    let entry = Entry { path, mode, size: checksum.size, sha256: checksum.sha256() };
-    match &content.source {
-        Source::Verified { path, sha256 } if *sha256 != entry.sha256 => {
-            Err(BundleError::Changed { path: path.clone() })
-        }
-        _ => Ok(entry),
-    }
+fn describe(Content { path, mode, source }: &Content) -> Result<Entry, BundleError> {
+    let (size, sha256) = if let Source::Verified { path, sha256 } = source {
+        // The file is compared with this digest while it is copied.
+        (std::fs::metadata(path).map_err(|e| source.unreadable(e))?.len(), sha256.clone())
+    } else {
+        let checksum = Checksum::of_copy(source.open()?, io::sink()).map_err(|e| source.unreadable(e))?;
+        (checksum.size, checksum.sha256())
+    };
+    Ok(Entry { path: path.clone(), mode: *mode, size, sha256 })
 }
 
 impl Source {

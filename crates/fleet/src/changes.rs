@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use host::parallel::in_parallel;
 use kubeadm::network::Source;
 use lifecycle::node::own_settings::{OwnChanges, OwnSettings, Phase, Received};
 use lifecycle::node::shared_settings::NETWORK;
@@ -13,7 +14,6 @@ use crate::apply::Site;
 use crate::connection::{Connection, Upload};
 use crate::drift::Difference;
 use crate::hosts::{Fleet, PARALLEL_QUERIES, all};
-use crate::parallel::in_parallel;
 use crate::plan::{FleetState, NEXT_ENDPOINT, Plan};
 use crate::supply::Supply;
 

@@ -8,6 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use host::Code;
+use host::parallel::in_parallel;
 use jiff::Timestamp;
 use kubeadm::network::Source;
 use kubeadm::situation::Condition;
@@ -20,7 +21,6 @@ use crate::FleetError;
 use crate::agent::{HEARTBEAT_TIMEOUT, Question};
 use crate::connection::{Connection, Upload};
 use crate::file::{ClusterFile, HostSpec, Role, Ssh, State, own_notation};
-use crate::parallel::in_parallel;
 use crate::plan::{Edited, FleetState, Plan, member};
 use crate::programs::Programs;
 use crate::reach::{self, Way};

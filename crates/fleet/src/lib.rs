@@ -21,7 +21,6 @@ mod lines;
 pub mod maintenance;
 pub mod manifests;
 pub mod moves;
-mod parallel;
 pub mod patches;
 pub mod plan;
 pub mod programs;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use host::parallel::in_parallel;
 use lifecycle::node::KnownNode;
 use lifecycle::node::patch::{Order, Prospect, RETURN_TIMEOUT, Stage};
 use serde_json::json;
@@ -13,7 +14,6 @@ use crate::agent::Question;
 use crate::apply::Site;
 use crate::connection::Connection;
 use crate::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
-use crate::parallel::in_parallel;
 use crate::plan::{Action, Plan, Step, member, only_own_nodes};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use host::Diagnostic;
+use host::parallel::in_parallel;
 use lifecycle::rotation::Step;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -12,7 +13,6 @@ use crate::FleetError;
 use crate::connection::Connection;
 use crate::file::Role;
 use crate::hosts::{Dated, Fleet};
-use crate::parallel::in_parallel;
 use crate::plan::{member, only_own_nodes};
 
 const COMMAND: [&str; 2] = ["certs", "rotate-ca"];

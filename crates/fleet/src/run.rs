@@ -8,6 +8,7 @@ use std::thread;
 
 use cluster::api::schema::GoDuration;
 use cluster::artifacts::node_labels::ZONE;
+use host::parallel::in_parallel;
 use kubeadm::situation::{Condition, Summary};
 use lifecycle::backup::Ownership;
 use lifecycle::node::facts::HostFacts;
@@ -24,7 +25,6 @@ use crate::connection::Connection;
 use crate::drift::{self, Difference};
 use crate::file::{HostSpec, Role};
 use crate::hosts::Fleet;
-use crate::parallel::in_parallel;
 use crate::plan::{Action, Plan, Step};
 use crate::rolling::spread;
 use crate::supply::Supplies;

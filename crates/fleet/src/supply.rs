@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cluster::api::version::KubernetesVersion;
+use host::parallel::in_parallel;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::own_settings::{BundleContents, Phase, Received};
 use upstream::containerd::ContainerdVersion;
@@ -14,7 +15,6 @@ use crate::changes::receive;
 use crate::connection::Upload;
 use crate::file::State;
 use crate::hosts::{Arrival, Fleet, PARALLEL_QUERIES, all};
-use crate::parallel::in_parallel;
 use crate::plan::Action;
 
 /// The names of uploaded files on a host.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use host::parallel::in_parallel;
 use lifecycle::node::features::{FeatureChanges, Features};
 use lifecycle::node::own_settings::{BundleChanges, OwnChanges};
 use lifecycle::node::shared_settings::ClusterFields;
@@ -13,7 +14,6 @@ use crate::connection::Connection;
 use crate::file::{HostSpec, State};
 use crate::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
 use crate::manifests::ManifestChanges;
-use crate::parallel::in_parallel;
 use crate::plan::{FleetState, member};
 
 impl Fleet<'_> {

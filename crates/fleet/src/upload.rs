@@ -5,9 +5,9 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use bundle::Checksum;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use sha2::{Digest, Sha256};
 
 use crate::FleetError;
 
@@ -27,17 +27,17 @@ impl Upload {
     /// Computes the digest and length of a file. Reads it in parts, because bundles are large.
     pub fn new(path: &Path) -> Result<Self, FleetError> {
         let failed = |source| FleetError::Read { path: path.into(), source };
-        let (mut file, mut hash, mut part) = (open(path)?, Sha256::new(), vec![0; 1 << 20]);
+        let (mut file, mut hash, mut part) = (open(path)?, Checksum::default(), vec![0; 1 << 20]);
         let mut length = 0;
         loop {
             let read = file.read(&mut part).map_err(failed)?;
             if read == 0 {
                 break;
             }
-            hash.update(part.get(..read).unwrap_or_default());
+            hash.add(part.get(..read).unwrap_or_default());
             length += read as u64;
         }
-        let digest = hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+        let digest = hash.sha256();
         Ok(Self { path: path.into(), digest, length, packed: Arc::default() })
     }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::Secret;
-use crate::commands::Invocation;
+use crate::commands::{Input, Invocation, LargeInput};
 use crate::packages::{PackageAction, PackageManager};
 use crate::packet_filter::PacketFilter;
 
@@ -67,7 +67,7 @@ pub enum Action<'a> {
     /// Runs the `etcdutl` at this path.
     EtcdUtility(&'a Path, &'a [String]),
     /// Imports an image archive into the container runtime, for the kubelet to use.
-    ImportImages(&'a [u8], Importer),
+    ImportImages(&'a dyn LargeInput, Importer),
     /// Mounts an image of containerd read-only at a directory.
     MountImage {
         socket: &'a str,
@@ -246,15 +246,15 @@ impl Action<'_> {
     }
 
     /// The data for the command's standard input.
-    pub fn input(&self) -> &[u8] {
-        match self {
+    pub(crate) fn input(&self) -> Input<'_> {
+        Input::Bytes(match *self {
             Self::ChangeRules(_, changes) => changes.as_bytes(),
-            Self::ImportImages(archive, _) => archive,
+            Self::ImportImages(archive, _) => return Input::Large(archive),
             Self::Remote { script, .. } => script,
             Self::Notify { report, .. } => report,
             Self::Transfer { input, .. } => input,
             _ => &[],
-        }
+        })
     }
 
     /// The timeout of the command, generous enough for a busy host.

@@ -1,11 +1,16 @@
 //! The only command runner: no shell, a cleared environment, an absolute program path and a timeout.
 
-use std::io::{self, Read, Write};
+mod input;
+
+use std::io::{self, Read};
 use std::path::Path;
-use std::process::{Child, ChildStdin, ExitStatus, Stdio};
+use std::process::{Child, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::{Duration, Instant};
+
+pub(crate) use input::Input;
+pub use input::LargeInput;
 
 use crate::portable::{self, NEEDED_VARIABLES, describe};
 use crate::{HostError, Secret};
@@ -71,7 +76,7 @@ impl Output {
 pub(crate) fn run(
     program: &Path,
     invocation: &Invocation,
-    input: &[u8],
+    input: Input<'_>,
     search_path: &str,
     limit: Duration,
 ) -> Result<Output, HostError> {
@@ -101,12 +106,12 @@ pub(crate) fn run(
         .stderr(Stdio::piped())
         .spawn()
         .map_err(fail)?;
-    if let Some(pipe) = child.stdin.take() {
-        feed(pipe, input);
-    }
     let stdout = drain(child.stdout.take());
     let stderr = drain(child.stderr.take());
-    let status = wait(&mut child, limit).map_err(fail)?;
+    let deadline = Instant::now() + limit;
+    let fed = child.stdin.take().map_or(Ok(()), |pipe| input.feed(pipe, deadline));
+    let status = wait(&mut child, if fed.is_ok() { deadline } else { Instant::now() }).map_err(fail)?;
+    fed?;
     let Some(status) = status else {
         return Err(HostError::TimedOut { command: invocation.line(), seconds: limit.as_secs() });
     };
@@ -117,13 +122,6 @@ pub(crate) fn run(
         stdout: collect(&stdout, limit),
         stderr: collect(&stderr, limit),
     })
-}
-
-/// Writes to a pipe in a thread, for the same reason as [`drain`] reads in one.
-fn feed(mut pipe: ChildStdin, input: &[u8]) {
-    let input = input.to_vec();
-    // If the program exits before it has read everything, it reports the failure itself.
-    thread::spawn(move || _ = pipe.write_all(&input));
 }
 
 /// Reads a pipe to its end in a thread, so that a program that writes a lot to both pipes never blocks.
@@ -151,8 +149,7 @@ fn collect(parts: &Receiver<Vec<u8>>, limit: Duration) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-fn wait(child: &mut Child, limit: Duration) -> io::Result<Option<ExitStatus>> {
-    let end = Instant::now() + limit;
+fn wait(child: &mut Child, end: Instant) -> io::Result<Option<ExitStatus>> {
     let mut pause = Duration::from_millis(1);
     loop {
         if let Some(status) = child.try_wait()? {
@@ -188,7 +185,7 @@ mod tests {
     fn shell(script: &str, limit: Duration) -> (Result<Output, HostError>, Duration) {
         let begin = Instant::now();
         let invocation = Invocation::new("sh", &["-c", script]);
-        let output = run(Path::new("/bin/sh"), &invocation, b"", DEFAULT_SEARCH_PATH, limit);
+        let output = run(Path::new("/bin/sh"), &invocation, Input::EMPTY, DEFAULT_SEARCH_PATH, limit);
         (output, begin.elapsed())
     }
 

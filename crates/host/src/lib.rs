@@ -24,6 +24,7 @@ pub mod os_text;
 pub mod pace;
 pub mod packages;
 pub mod packet_filter;
+pub mod parallel;
 #[cfg_attr(windows, path = "win32/portable.rs")]
 pub mod portable;
 pub mod secret;

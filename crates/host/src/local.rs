@@ -24,7 +24,7 @@ use rustix::fs::{AtFlags, CWD, FileType, FlockOperation, Gid, Mode, OFlags, Stat
 use rustix::process::{Flock, FlockType, fcntl_getlk};
 
 use crate::action::Action;
-use crate::commands::{self, DEFAULT_SEARCH_PATH, Invocation, Output};
+use crate::commands::{self, DEFAULT_SEARCH_PATH, Input, Invocation, Output};
 use crate::facts::{Facts, Mount, NetworkFacts};
 use crate::files::{self, FileSpec, Growing, PartialFile, permissions};
 use crate::mutation::Mutation;
@@ -63,7 +63,7 @@ impl LocalHost {
         self
     }
 
-    fn run(&self, invocation: &Invocation, input: &[u8], limit: Duration) -> Result<Output, HostError> {
+    fn run(&self, invocation: &Invocation, input: Input<'_>, limit: Duration) -> Result<Output, HostError> {
         let Some(program) = self.find_program(&invocation.program) else {
             return Err(HostError::NoProgram {
                 program: invocation.program.clone(),
@@ -76,7 +76,7 @@ impl LocalHost {
     /// Runs a command that changes a service.
     fn change(&self, invocation: &Invocation) -> Result<(), HostError> {
         let _mutation = Mutation::begin("run", invocation.line());
-        self.run(invocation, &[], SERVICE_ACTION_TIMEOUT)?.require_success(invocation)?;
+        self.run(invocation, Input::EMPTY, SERVICE_ACTION_TIMEOUT)?.require_success(invocation)?;
         Ok(())
     }
 }
@@ -201,7 +201,7 @@ impl Observe for LocalHost {
 
     fn query(&self, query: Query<'_>) -> Result<Output, HostError> {
         let invocation = query.invocation(self)?;
-        self.run(&invocation, &[], QUERY_TIMEOUT)
+        self.run(&invocation, Input::EMPTY, QUERY_TIMEOUT)
     }
 
     fn service_manager(&self) -> Option<ServiceManager> {

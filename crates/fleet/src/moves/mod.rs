@@ -5,6 +5,7 @@ mod run;
 
 use std::collections::BTreeMap;
 
+use host::parallel::in_parallel;
 use lifecycle::node::KnownNode;
 use lifecycle::node::readdress::{MoveOrder, ReaddressPlan};
 
@@ -12,7 +13,6 @@ use crate::FleetError;
 use crate::drift::{Difference, Kind};
 use crate::file::{HostSpec, Role, State};
 use crate::hosts::{Arrival, PARALLEL_QUERIES, all};
-use crate::parallel::in_parallel;
 use crate::plan::{Action, Basis, FleetState, Note, Plan, Step};
 use crate::question::Question;
 

@@ -1,12 +1,12 @@
 //! Carries out moves: first on the control-plane nodes that are down, then on the others, one at a time, and last on the workers.
 
+use host::parallel::in_parallel;
 use lifecycle::node::readdress::{MoveOrder, PeerUrls};
 use serde::de::DeserializeOwned;
 
 use super::{Moves, detection};
 use crate::FleetError;
 use crate::hosts::{Fleet, PARALLEL_QUERIES, all};
-use crate::parallel::in_parallel;
 use crate::plan::Action;
 use crate::question::Question;
 use crate::run::HostEvent;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use host::parallel::in_parallel;
 use lifecycle::backup::Ownership;
 
 use super::{Remains, Restore};
@@ -11,7 +12,6 @@ use crate::apply::Site;
 use crate::connection::Connection;
 use crate::file::{HostSpec, Role};
 use crate::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
-use crate::parallel::in_parallel;
 use crate::plan::Action;
 use crate::run::{HostEvent, PARALLEL_STEPS};
 

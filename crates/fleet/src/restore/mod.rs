@@ -15,6 +15,7 @@ mod tests;
 use std::path::PathBuf;
 
 use host::Code;
+use host::parallel::in_parallel;
 use jiff::Timestamp;
 use lifecycle::backup::{Inventory, WaitingBackup};
 use lifecycle::etcd::survivor::Survivor;
@@ -25,7 +26,6 @@ use crate::agent::Question;
 use crate::connection::Connection;
 use crate::file::Role;
 use crate::hosts::{Fleet, PARALLEL_QUERIES, all};
-use crate::parallel::in_parallel;
 use crate::plan::{Action, FleetState, Plan, Step, plan};
 pub use course::{Course, Data, Observation, decide, decide_abort};
 pub use identity::check_practice;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use host::parallel::in_parallel;
 use lifecycle::backup::Inventory;
 use lifecycle::etcd::restore_notes::{RestoreRecord, RestoredInit};
 use lifecycle::etcd::survivor::MemberOrder;
@@ -14,7 +15,6 @@ use crate::apply::{Site, UNUSED_TOKEN, documents};
 use crate::connection::{Connection, Upload};
 use crate::file::Role;
 use crate::hosts::all;
-use crate::parallel::in_parallel;
 use crate::plan::{Action, Plan, Step};
 use crate::run::{HostEvent, PARALLEL_STEPS};
 use crate::supply::Supplies;

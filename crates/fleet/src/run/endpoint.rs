@@ -1,7 +1,8 @@
 //! The steps of a run that start the proxies, and switch nodes to another endpoint.
 
+use host::parallel::in_parallel;
+
 use super::{PARALLEL_STEPS, Run};
-use crate::parallel::in_parallel;
 use crate::plan::{Action, Step};
 
 impl Run<'_> {

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::action::Action;
-use crate::commands::{self, Invocation, Output};
+use crate::commands::{self, Input, Invocation, Output};
 use crate::facts::{Facts, Mount, NetworkFacts};
 use crate::files::{self, FileSpec, PartialFile, Staging, Temporary, failed, if_found, is_program, on_disk};
 use crate::mutation::Mutation;
@@ -64,7 +64,7 @@ impl LocalHost {
         self
     }
 
-    fn run(&self, invocation: &Invocation, input: &[u8], limit: Duration) -> Result<Output, HostError> {
+    fn run(&self, invocation: &Invocation, input: Input<'_>, limit: Duration) -> Result<Output, HostError> {
         let searched = self.search_path.iter().map(|it| it.to_string_lossy()).collect::<Vec<_>>().join(";");
         let Some(program) = self.find_program(&invocation.program) else {
             return Err(HostError::NoProgram { program: invocation.program.clone(), searched });
@@ -194,7 +194,7 @@ impl Observe for LocalHost {
     }
 
     fn query(&self, query: Query<'_>) -> Result<Output, HostError> {
-        self.run(&query.invocation(self)?, &[], QUERY_TIMEOUT)
+        self.run(&query.invocation(self)?, Input::EMPTY, QUERY_TIMEOUT)
     }
 
     fn service_manager(&self) -> Option<ServiceManager> {

@@ -13,7 +13,7 @@ use windows_sys::Win32::System::SystemInformation::{
 
 use super::{failed_to, narrow, registry, succeeded};
 use crate::HostError;
-use crate::commands::{self, Invocation, Output};
+use crate::commands::{self, Input, Invocation, Output};
 use crate::facts::Facts;
 use crate::portable::user_id;
 use crate::windows::Version;
@@ -85,7 +85,7 @@ pub(super) fn run(
 ) -> Result<Output, HostError> {
     let directory = system_directory();
     let program = directory.join(&invocation.program).with_extension("exe");
-    let output = commands::run(&program, invocation, &[], &directory.to_string_lossy(), limit)?;
+    let output = commands::run(&program, invocation, Input::EMPTY, &directory.to_string_lossy(), limit)?;
     if also_expected.is_some() && output.code == also_expected {
         return Ok(output);
     }

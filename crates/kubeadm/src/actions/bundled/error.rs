@@ -48,6 +48,8 @@ pub enum PrepareError {
         /// The cluster's Kubernetes version.
         wanted: String,
     },
+    #[error("cannot import {archive}")]
+    Import { archive: String, source: HostError },
     #[error("the container runtime does not respond")]
     Runtime(#[from] cri::Error),
     /// The directory for programs is not in the search path.
@@ -100,7 +102,7 @@ pub enum PrepareError {
 impl Explain for PrepareError {
     fn inner(&self) -> Option<&dyn Explain> {
         Some(match self {
-            Self::Host(e) => e,
+            Self::Host(e) | Self::Import { source: e, .. } => e,
             Self::Runtime(e) => e,
             _ => return None,
         })
@@ -128,7 +130,7 @@ impl Explain for PrepareError {
             | Self::ForLinux { .. }
             | Self::ForWindows { .. }
             | Self::OtherRelease { .. } => Code("bundle.unusable"),
-            Self::Host(_) | Self::Runtime(_) => self.inner_code(),
+            Self::Host(_) | Self::Import { .. } | Self::Runtime(_) => self.inner_code(),
         }
     }
 

@@ -1,22 +1,25 @@
 //! Verifies a bundle on a host, and then reads single files from it.
 
 pub mod error;
+mod images;
 pub mod layout;
 mod parts;
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bundle::{
-    Bundle, BundleError, CONFORMANCE, Entry, IMAGE_TABLE_BYTES, IMAGES, Manifest, ROOT, Verified,
-    archived_images,
+    ArchivedImage, Bundle, BundleError, CONFORMANCE, Checksum, Entry, IMAGE_TABLE_BYTES, IMAGES, Manifest,
+    ROOT, Verified, archived_images,
 };
 use cluster::api::version::KubernetesVersion;
 use cri::Runtime;
-use host::action::Action;
 use host::files::FileSpec;
 use host::{FileKind, Host, HostError, Observe};
 use upstream::containerd::UpgradeObstacle;
+
+pub use images::{import_archives, import_images, import_sentence};
 
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::Layout;
@@ -26,8 +29,6 @@ use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::context::event::node::NodeNotice;
 use crate::context::event::{Notice, Warning, WarningPrefix};
 use crate::observed::containerd;
-use crate::observed::kubelet_settings::KubeletSettings;
-use crate::situation::{Operation, Permit};
 use crate::{Context, Event};
 
 /// The paths of Kubewright in a bundle, under both of its names.
@@ -99,27 +100,28 @@ pub fn read(
     wanted: &Entry,
 ) -> Result<Vec<u8>, PrepareError> {
     let mut content = Vec::with_capacity(usize::try_from(wanted.size).unwrap_or_default());
-    copy(host, path, verified, wanted, |part| {
+    copy(host, path, verified, wanted, |part, _| {
         content.extend_from_slice(part);
         Ok(())
     })?;
     Ok(content)
 }
 
-/// Like [`read`], in parts. They must not be used before this has succeeded.
+/// Like [`read`], in parts. They must not be used before this has succeeded. Returns where the file is in the bundle.
 fn copy(
     host: &dyn Observe,
     path: &Path,
     verified: &Verified,
     wanted: &Entry,
-    on_part: impl FnMut(&[u8]) -> Result<(), HostError>,
-) -> Result<(), PrepareError> {
+    on_part: impl FnMut(&[u8], &Checksum) -> Result<(), HostError>,
+) -> Result<Range<u64>, PrepareError> {
     let unusable = |source| PrepareError::Bundle { path: path.to_owned(), source };
     let damaged = || unusable(BundleError::Damaged { what: wanted.path.clone() });
     let files = verified.files().map_err(unusable)?;
     let (_, place) = files.into_iter().find(|(entry, _)| *entry == wanted).ok_or_else(damaged)?;
-    let checksum = read_in_parts(host, path, place..place + wanted.size, on_part)?;
-    if checksum.matches(wanted) { Ok(()) } else { Err(damaged()) }
+    let range = place..place + wanted.size;
+    let checksum = read_in_parts(host, path, range.clone(), on_part)?;
+    if checksum.matches(wanted) { Ok(range) } else { Err(damaged()) }
 }
 
 /// Reads the program with this name from a bundle; `None` if it has none.
@@ -231,7 +233,7 @@ impl Package {
         let Some(path) = self.place(entry) else { return Ok(true) };
         if self.is_large_binary(entry) && host.info(&path)?.is_some_and(|info| info.kind == FileKind::File) {
             // One more byte shows a longer file.
-            return Ok(read_in_parts(host, &path, 0..entry.size + 1, |_| Ok(()))?.matches(entry));
+            return Ok(read_in_parts(host, &path, 0..entry.size + 1, |_, _| Ok(()))?.matches(entry));
         }
         let Some(found) = host.read(&path)? else { return Ok(false) };
         Ok(if self.changes(entry) { self.read(host, entry)? == found } else { entry.is(&found) })
@@ -284,7 +286,7 @@ impl Package {
         };
         host.create_directories(directory, 0o755)?;
         let mut file = host.begin_file(path, mode)?;
-        copy(host, &self.path, &self.verified, entry, |part| file.append(part))?;
+        copy(host, &self.path, &self.verified, entry, |part, _| file.append(part))?;
         Ok(file.complete(&[])?)
     }
 
@@ -328,12 +330,7 @@ impl Package {
 
     /// Whether the runtime has each image of an archive already, with the same content. If that is unknown, it has not.
     pub(crate) async fn is_imported(&self, host: &dyn Observe, runtime: &Runtime, archive: &Entry) -> bool {
-        let images = || {
-            let (_, place) = self.verified.files().ok()?.into_iter().find(|(entry, _)| *entry == archive)?;
-            let length = usize::try_from(archive.size).ok()?.min(IMAGE_TABLE_BYTES);
-            archived_images(&host.read_part(&self.path, place, length).ok()?)
-        };
-        let Some(images) = images() else { return false };
+        let Some(images) = self.images_in(host, archive) else { return false };
         for image in images {
             let id = runtime.image_id(&image.reference).await.ok().flatten();
             if id.is_none_or(|id| id.trim_start_matches("sha256:") != image.id) {
@@ -341,6 +338,13 @@ impl Package {
             }
         }
         true
+    }
+
+    /// The images of an archive, if its first bytes name them.
+    fn images_in(&self, host: &dyn Observe, archive: &Entry) -> Option<Vec<ArchivedImage>> {
+        let (_, place) = self.verified.files().ok()?.into_iter().find(|(entry, _)| *entry == archive)?;
+        let length = usize::try_from(archive.size).ok()?.min(IMAGE_TABLE_BYTES);
+        archived_images(&host.read_part(&self.path, place, length).ok()?)
     }
 
     /// The images that nodes need, and those that only conformance tests run.
@@ -368,39 +372,13 @@ impl Bundled {
     pub fn perform(&self, host: &dyn Host) -> Result<(), PrepareError> {
         let Self { package, entry } = self;
         if !entry.path.starts_with(ROOT) {
-            return import(host, package, entry);
+            return images::import(host, package, entry);
         }
         match package.place(entry) {
             Some(path) => package.install(host, entry, &path, entry.mode),
             None => Ok(()),
         }
     }
-}
-
-/// Imports a bundle's images into this node's container runtime, and returns the number of archives.
-pub async fn import_images(context: Context<'_>, package: Package) -> Result<usize, PrepareError> {
-    let endpoint = KubeletSettings::observe(context.host).cri_socket(context.host);
-    // An unknown runtime is treated as containerd, and the import then reports the error.
-    let runtime = KnownRuntime::on(&endpoint).await.ok().flatten().unwrap_or(&CONTAINERD);
-    let package = package.with_runtime(runtime);
-    let _permit = Permit::on_host(context, Operation::BundleLoad)?;
-    for entry in package.all_images() {
-        context.tell(doing(&format!("import {}", entry.path)));
-        import(context.host, &package, entry)?;
-    }
-    Ok(package.all_images().count())
-}
-
-pub(crate) fn import(host: &dyn Host, package: &Package, entry: &Entry) -> Result<(), PrepareError> {
-    let archive = package.read(host, entry)?;
-    let mut done = Ok(());
-    for importer in package.runtime.importers {
-        done = host.act(Action::ImportImages(&archive, *importer));
-        if done.is_ok() {
-            break;
-        }
-    }
-    Ok(done?)
 }
 
 /// Writes a file and creates its parent directories. A replaced file keeps its owner and does not become readable by

@@ -8,21 +8,32 @@ use bundle::Checksum;
 use host::{HostError, Observe};
 
 /// The number of bytes that are read at a time.
-pub(super) const PART: usize = 4 << 20;
+pub(super) const PART: usize = 1 << 20;
 
-/// Passes a range of a file to `on_part`, and measures it. The file may end earlier.
+/// Reads a range of a file. Beyond the end of the file, the parts are empty.
+pub(super) fn read_range<'a>(
+    host: &'a dyn Observe,
+    path: &'a Path,
+    range: Range<u64>,
+) -> impl Iterator<Item = Result<Vec<u8>, HostError>> + 'a {
+    range.clone().step_by(PART).map(move |offset| {
+        let length = usize::try_from(range.end - offset).map_or(PART, |left| left.min(PART));
+        host.read_part(path, offset, length)
+    })
+}
+
+/// Measures a range of a file, which may end earlier. `on_part` gets each part, and the checksum up to its end.
 pub(super) fn read_in_parts(
     host: &dyn Observe,
     path: &Path,
     range: Range<u64>,
-    mut on_part: impl FnMut(&[u8]) -> Result<(), HostError>,
+    mut on_part: impl FnMut(&[u8], &Checksum) -> Result<(), HostError>,
 ) -> Result<Checksum, HostError> {
     let mut checksum = Checksum::default();
-    for offset in range.clone().step_by(PART) {
-        let length = usize::try_from(range.end - offset).map_or(PART, |left| left.min(PART));
-        let part = host.read_part(path, offset, length)?;
+    for part in read_range(host, path, range) {
+        let part = part?;
         checksum.add(&part);
-        on_part(&part)?;
+        on_part(&part, &checksum)?;
     }
     Ok(checksum)
 }

@@ -1,3 +1,5 @@
+use host::commands::LargeInput as _;
+
 use super::*;
 use crate::plan::overlay::Overlay;
 use crate::testbed::Testbed;
@@ -111,7 +113,7 @@ fn what_is_no_digest_does_not_mean_any_bundle() {
 }
 
 #[test]
-fn a_large_binary_is_installed_only_as_it_was_verified() {
+fn a_large_file_is_installed_or_imported_only_as_it_was_verified() {
     let text = "x".repeat(PART) + "the end";
     let content = bundle::Content {
         path: "root/usr/bin/kubelet".into(),
@@ -137,8 +139,12 @@ fn a_large_binary_is_installed_only_as_it_was_verified() {
         write_file(&host, &path, 0o755, longer.as_bytes()).unwrap();
         assert!(!package.is_there(&host, entry).unwrap());
 
+        let archive = images::VerifiedArchive::verify(&host, &package, entry).unwrap();
+        assert!(archive.parts().flat_map(Result::unwrap).eq(text.bytes()));
+
         bytes[PART] ^= 1;
         write_file(&host, Path::new(PATH), 0o600, &bytes).unwrap();
+        assert!(archive.parts().next().unwrap().is_err());
         assert!(matches!(package.install(&host, entry, &path, 0o755), Err(PrepareError::Bundle { .. })));
         assert!(host.read(&path).unwrap().unwrap() == longer.as_bytes());
     });

@@ -67,21 +67,21 @@ fn has_runtime(host: &dyn Observe, package: &Package, facts: &Facts, earlier: Op
     (!facts.runtimes.is_empty() || is_stopped()) && !package.place_of_runtime().is_some_and(was_written)
 }
 
-/// Returns the steps that import the images that the runtime lacks.
-pub(super) async fn images(host: &dyn Observe, package: &Arc<Package>, facts: &Facts) -> Vec<Step> {
-    let mut steps = Vec::new();
-    let Some(runtime) = runtime::image_taker(host, facts).await else { return steps };
+/// Returns the image archives that the runtime lacks.
+pub(super) async fn images(host: &dyn Observe, package: &Arc<Package>, facts: &Facts) -> Vec<Bundled> {
+    let mut archives = Vec::new();
+    let Some(runtime) = runtime::image_taker(host, facts).await else { return archives };
     let package = Arc::new(Package::clone(package).with_runtime(runtime));
     for entry in package.images() {
         if facts.runtimes.is_empty() || !has_image(entry, facts).await {
-            steps.push(Step::ImportImage(Bundled { package: package.clone(), entry: entry.clone() }));
+            archives.push(Bundled { package: package.clone(), entry: entry.clone() });
         }
     }
-    steps
+    archives
 }
 
 /// Whether a program of this name exists in the default search path or in the target directory.
-fn is_installed(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
+pub(super) fn is_installed(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
     let Some(name) = program.file_name() else { return Ok(false) };
     for directory in DEFAULT_SEARCH_PATH.split(':').map(Path::new).chain(program.parent()) {
         if host.info(&directory.join(name))?.is_some() {

@@ -34,6 +34,7 @@ use host::{HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::bundled::error::{OF_HARD_WAY, PrepareError};
 use kubeadm::actions::bundled::layout::{self, Layout};
+use kubeadm::actions::bundled::{import_archives, import_sentence};
 use kubeadm::context::event::{Notice, Warning, WarningPrefix};
 
 use earlier::Earlier;
@@ -133,6 +134,7 @@ async fn carry_out(
     facts.containerd = runtime::containerd_release(&facts).await;
     let asked = Asked { pod_range, has_ipv6, chosen: choose(context, request)? };
     let steps = plan::plan(host, &supply, &facts, earlier.as_ref(), &asked).await?;
+    let images = supply.images(host, &facts).await;
     if let (Some(endpoint), Supply::Bundle(_)) = (facts.other_runtime(), &supply)
         && runtime::image_taker(host, &facts).await.is_none()
     {
@@ -157,19 +159,22 @@ async fn carry_out(
     spare_node(host, &steps)?;
     warn_of_replaced_programs(context, &steps);
     if request.dry_run {
-        tell(context, &steps, |sentence| Notice::Would(format!("Would {sentence}")));
+        for sentence in steps.iter().map(Step::sentence).chain(images.iter().map(import_sentence)) {
+            context.tell(Notice::Would(format!("Would {sentence}")).into());
+        }
         return Ok(Preparation::DryRun);
     }
     let _permit = Permit::on_host(context, Operation::NodePrepare)?;
     let mut earlier = earlier.unwrap_or_default();
     let identity = facts.identity.clone();
-    if steps.is_empty() {
+    if steps.is_empty() && images.is_empty() {
         return Ok(Preparation::NothingToDo);
     }
     effect::try_out(host, &facts, &steps)?;
     // Record the original state first, or an interrupted run could not be undone.
     earlier.note(host, context.state_directory, &steps)?;
     effect::perform(context, &facts, &steps, &mut earlier).await?;
+    import_archives(context, &images)?;
     Ok(Preparation::Done(Prepared { version: supply.version().to_owned(), identity }))
 }
 
@@ -270,10 +275,6 @@ fn spare_node(host: &dyn Observe, steps: &[Step]) -> Result<(), PrepareError> {
         }
     }
     Ok(())
-}
-
-fn tell(context: Context<'_>, steps: &[Step], notice: impl Fn(String) -> Notice) {
-    steps.iter().for_each(|step| context.tell(notice(step.sentence()).into()));
 }
 
 /// A program that differs from the bundle's may be a newer one, such as runc after a security fix.

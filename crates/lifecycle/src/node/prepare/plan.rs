@@ -68,7 +68,6 @@ pub(super) async fn plan(
         None if runtime_changes || !facts.runtime_runs => steps.push(Step::StartRuntime(&CONTAINERD)),
         None => {}
     }
-    steps.extend(supply.images(host, facts).await);
     Ok(steps)
 }
 

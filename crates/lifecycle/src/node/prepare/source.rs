@@ -8,7 +8,7 @@ use host::facts::architecture;
 use kubeadm::Context;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::layout::Layout;
-use kubeadm::actions::bundled::{BundleRelease, Package, Pin};
+use kubeadm::actions::bundled::{BundleRelease, Bundled, Package, Pin};
 
 use super::earlier::Earlier;
 use super::facts::Facts;
@@ -64,8 +64,8 @@ impl Supply {
         }
     }
 
-    /// Returns the steps that import images once the runtime is running.
-    pub async fn images(&self, host: &dyn Observe, facts: &Facts) -> Vec<Step> {
+    /// Returns the image archives to import once the runtime is running.
+    pub async fn images(&self, host: &dyn Observe, facts: &Facts) -> Vec<Bundled> {
         match self {
             Self::Bundle(package) => from_bundle::images(host, package, facts).await,
             // `init` pulls the images.

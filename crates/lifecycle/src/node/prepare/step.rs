@@ -58,8 +58,6 @@ pub(super) enum Step {
     Start(&'static str),
     /// Starts or restarts the container runtime.
     StartRuntime(&'static KnownRuntime),
-    /// Imports an image archive into the runtime.
-    ImportImage(Bundled),
 }
 
 /// Where the content of a file comes from.
@@ -105,7 +103,6 @@ impl Step {
             Self::Relabel(programs) => format!("label {} programs for SELinux", programs.len()),
             Self::Start(service) => format!("start {service}"),
             Self::StartRuntime(runtime) => format!("start {}", runtime.services_in_words()),
-            Self::ImportImage(image) => format!("import {}", image.entry.path),
         }
     }
 
@@ -152,7 +149,6 @@ impl Step {
                 }
                 earlier.restarted(host, context.state_directory)?;
             }
-            Self::ImportImage(image) => image.perform(host)?,
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Runs the same work for many hosts at once.
+//! Runs the same work for many hosts or files at once.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,11 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 /// Calls `work` for each item on at most `limit` threads, and returns the results in the order of the items.
-pub(crate) fn in_parallel<T: Sync, R: Send>(
-    all: &[T],
-    limit: usize,
-    work: impl Fn(&T) -> R + Sync,
-) -> Vec<R> {
+pub fn in_parallel<T: Sync, R: Send>(all: &[T], limit: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let (next, results) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()));
     thread::scope(|scope| {
         for _ in 0..limit.min(all.len()) {

@@ -1,0 +1,126 @@
+//! Imports the image archives of a bundle into the container runtime.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+use std::{fmt, io};
+
+use bundle::{Checksum, Entry};
+use host::action::Action;
+use host::commands::LargeInput;
+use host::parallel::in_parallel;
+use host::{Host, HostError, Observe};
+
+use super::error::PrepareError;
+use super::parts::read_range;
+use super::{Bundled, Package, copy, doing};
+use crate::Context;
+use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
+use crate::observed::kubelet_settings::KubeletSettings;
+use crate::situation::{Operation, Permit};
+
+/// At most this many archives are imported at once. Each import uses one processor, or waits for the disk.
+const PARALLEL_IMPORTS: usize = 4;
+
+/// Imports a bundle's images into this node's container runtime, and returns the number of archives.
+pub async fn import_images(context: Context<'_>, package: Package) -> Result<usize, PrepareError> {
+    let endpoint = KubeletSettings::observe(context.host).cri_socket(context.host);
+    // An unknown runtime is treated as containerd, and the import then reports the error.
+    let runtime = KnownRuntime::on(&endpoint).await.ok().flatten().unwrap_or(&CONTAINERD);
+    let package = Arc::new(package.with_runtime(runtime));
+    let _permit = Permit::on_host(context, Operation::BundleLoad)?;
+    let archives: Vec<_> = package
+        .all_images()
+        .map(|entry| Bundled { package: package.clone(), entry: entry.clone() })
+        .collect();
+    import_archives(context, &archives)?;
+    Ok(archives.len())
+}
+
+/// Imports several archives at once, and reports each. After a failure, no further import begins.
+pub fn import_archives(context: Context<'_>, archives: &[Bundled]) -> Result<(), PrepareError> {
+    let failure = OnceLock::new();
+    let limit = if are_independent(context.host, archives) { PARALLEL_IMPORTS } else { 1 };
+    in_parallel(archives, limit, |archive| {
+        if failure.get().is_none() {
+            context.tell(doing(&import_sentence(archive)));
+            if let Err(error) = import(context.host, &archive.package, &archive.entry) {
+                failure.get_or_init(|| error);
+            }
+        }
+    });
+    failure.into_inner().map_or(Ok(()), Err)
+}
+
+/// Whether the imports may overlap. Of two images with one name, the later must win. Only containerd is tested with imports that overlap.
+fn are_independent(host: &dyn Observe, archives: &[Bundled]) -> bool {
+    let mut references = BTreeSet::new();
+    archives.iter().all(|Bundled { package, entry }| {
+        let images =
+            package.images_in(host, entry).filter(|_| package.runtime.importers == CONTAINERD.importers);
+        images.is_some_and(|images| images.into_iter().all(|image| references.insert(image.reference)))
+    })
+}
+
+/// Describes an import as an imperative phrase.
+pub fn import_sentence(archive: &Bundled) -> String {
+    format!("import {}", archive.entry.path)
+}
+
+pub(super) fn import(host: &dyn Host, package: &Package, entry: &Entry) -> Result<(), PrepareError> {
+    let archive = VerifiedArchive::verify(host, package, entry)?;
+    let mut done = Ok(());
+    for importer in package.runtime.importers {
+        done = host.act(Action::ImportImages(&archive, *importer));
+        if !matches!(done, Err(HostError::Failed { .. })) {
+            break;
+        }
+    }
+    done.map_err(|source| PrepareError::Import { archive: entry.path.clone(), source })
+}
+
+/// An archive within a bundle. The runtime acts on each part as it arrives, so each is verified before it is passed on.
+pub(super) struct VerifiedArchive<'a> {
+    host: &'a dyn Observe,
+    bundle: &'a Path,
+    range: Range<u64>,
+    /// The SHA-256 of the archive up to the end of each part.
+    digests: Vec<String>,
+}
+
+impl<'a> VerifiedArchive<'a> {
+    pub fn verify(host: &'a dyn Observe, package: &'a Package, entry: &Entry) -> Result<Self, PrepareError> {
+        let mut digests = Vec::new();
+        let range = copy(host, &package.path, &package.verified, entry, |_, checksum| {
+            digests.push(checksum.clone().sha256());
+            Ok(())
+        })?;
+        Ok(Self { host, bundle: &package.path, range, digests })
+    }
+}
+
+impl LargeInput for VerifiedArchive<'_> {
+    fn parts(&self) -> Box<dyn Iterator<Item = Result<Vec<u8>, HostError>> + '_> {
+        let mut checksum = Checksum::default();
+        let parts = read_range(self.host, self.bundle, self.range.clone());
+        Box::new(parts.zip(&self.digests).map(move |(part, digest)| {
+            let part = part?;
+            checksum.add(&part);
+            if checksum.clone().sha256() == *digest {
+                return Ok(part);
+            }
+            Err(HostError::file(
+                "read",
+                self.bundle,
+                io::Error::other("it has changed since it was verified"),
+            ))
+        }))
+    }
+}
+
+impl fmt::Debug for VerifiedArchive<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "bytes {:?} of {}", self.range, self.bundle.display())
+    }
+}
