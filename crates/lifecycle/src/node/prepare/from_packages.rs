@@ -3,14 +3,17 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::artifacts::layout::THIS_PROGRAM;
 use host::packages::{PackageManager, REPOSITORY};
 use host::{HostError, Observe};
 use kubeadm::Context;
+use kubeadm::actions::bundled::ITSELF;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::observed::distribution::{Distribution, Family, RUNTIME_PACKAGES};
 
 use super::effect::apt_sources;
 use super::facts::{CONTAINERD, Facts};
+use super::from_bundle::is_installed;
 use super::runtime;
 use super::step::{Content, Step};
 use kubeadm::observed::packages::{self, EXCLUDED};
@@ -112,6 +115,12 @@ impl Packages {
         if !is_any(host, &DROP_INS)? {
             let content = Content::Made(drop_in(self.family).into());
             steps.push(Step::Write { path: DROP_INS[0].into(), mode: 0o644, content });
+        }
+        // `cluster apply` runs Kubewright from a temporary file, and repairs need it on the node.
+        let itself = Path::new("/").join(ITSELF[0]);
+        if !facts.is_in_use && !is_installed(host, &itself)? {
+            let content = host.read(Path::new(THIS_PROGRAM))?.map(Content::Made);
+            steps.extend(content.map(|content| Step::Write { path: itself, mode: 0o755, content }));
         }
         if facts.other_runtime().is_none() {
             steps.extend(runtime::configure_containerd(
@@ -272,6 +281,22 @@ mod tests {
             _ => None,
         });
         Ok((steps.iter().map(Step::sentence).collect(), written.collect()))
+    }
+
+    #[test]
+    fn a_host_gets_kubewright_unless_it_has_it() {
+        for (binary, expected) in [("/tmp/kubewright", true), ("/usr/local/bin/kubewright", false)] {
+            let mut machine = FakeHost::ready();
+            machine.programs.insert("apt-get");
+            machine
+                .file("/var/lib/dpkg/status", "Package: bash\nStatus: install ok installed\n")
+                .file("/etc/os-release", "ID=debian\n")
+                .file("/srv/packages/v1.37/deb/Release.key", "-----BEGIN")
+                .file(binary, "binary")
+                .link(THIS_PROGRAM, binary);
+            let (steps, _) = planned(machine, "1.37").unwrap();
+            assert_eq!(steps.contains(&"write /usr/bin/kubewright".into()), expected);
+        }
     }
 
     #[test]
