@@ -55,6 +55,6 @@ shorten_certificates() {
 expire_kubelet() {
     local file=/var/lib/kubelet/pki/kubelet-client-current.pem
     ssh "$1" "systemctl stop kubelet; cat $file" >valid.pem
-    openssl x509 -in valid.pem -CA $PKI/ca.crt -CAkey $PKI/ca.key -days -1 >expired.pem; sed -n '/BEGIN.*KEY/,/END/p' valid.pem >>expired.pem
+    openssl x509 -in valid.pem -signkey valid.pem -x509toreq | openssl x509 -req -CA $PKI/ca.crt -CAkey $PKI/ca.key -days -1 >expired.pem; sed -n '/BEGIN.*KEY/,/END/p' valid.pem >>expired.pem
     ssh "$1" "cat >$file; systemctl start kubelet" <expired.pem
 }
