@@ -197,8 +197,8 @@ impl Plan {
         let planned: BTreeSet<String> =
             self.steps.iter().filter(is_download).map(|step| step.host.clone()).collect();
         let others = self.from_packages.difference(&planned).filter(|_| !later.is_empty());
-        self.steps.extend(others.map(|host| Step::new(host, Action::DownloadUpgrade)));
-        self.steps.sort_by_key(|step| step.action);
+        let place = self.steps.partition_point(|step| step.action <= Action::DownloadUpgrade);
+        self.steps.splice(place..place, others.map(|host| Step::new(host, Action::DownloadUpgrade)));
         self.then = later;
     }
 

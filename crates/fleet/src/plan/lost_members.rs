@@ -35,7 +35,8 @@ mod tests {
                 Step::new("cp3", Action::Forget),
             ];
             remove_before_joins(&mut steps, |step| step.host == "w1");
-            let plan = Plan { steps, ..Plan::default() };
+            let mut plan = Plan { steps, ..Plan::default() };
+            plan.precede(Vec::new());
             plan.lost_nodes()
                 .map(|steps| Vec::from_iter(steps.iter().map(|step| step.host.as_str())).join(" "))
         };
