@@ -51,6 +51,9 @@ struct Listed {
     /// The first minor version for which it holds.
     #[serde(default)]
     since: u64,
+    /// Whether kubeadm differs only by chance, so that a run need not show the difference.
+    #[serde(default)]
+    sometimes: bool,
 }
 
 impl Differences {
@@ -93,7 +96,7 @@ impl Difference {
             reference: lines(&listed.reference)?,
             ours: lines(&listed.ours)?,
             title: format!("{}: {}: {}", listed.test, listed.document, listed.reason),
-            occurred: AtomicBool::new(false),
+            occurred: AtomicBool::new(listed.sometimes),
         })
     }
 

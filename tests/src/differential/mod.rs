@@ -76,7 +76,7 @@ pub fn run(arguments: &Arguments) -> Result<ExitCode, Error> {
             if release == VERSION { Reference::Newest } else { Reference::Older },
         )?,
         differences: Differences::load(&data.join("differences.toml"), release)?,
-        filter: arguments.text("--filter").map(str::to_owned),
+        filter: arguments.text("--filter").filter(|filter| !filter.is_empty()).map(str::to_owned),
         keep: arguments.path("--keep"),
         report: Report::default(),
     };
