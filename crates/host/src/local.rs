@@ -28,7 +28,7 @@ use crate::commands::{self, DEFAULT_SEARCH_PATH, Input, Invocation, Output};
 use crate::facts::{Facts, Mount, NetworkFacts};
 use crate::files::{self, FileSpec, Growing, PartialFile, permissions};
 use crate::mutation::Mutation;
-use crate::service::{Query, ServiceAction, ServiceManager, has_read_files};
+use crate::service::{Query, ServiceAction, ServiceManager, is_loaded};
 use crate::{FileInfo, FileKind, Host, HostError, KeepTop, ListenError, Lock, Observe, UnmountFlags};
 
 pub use kernel::MAX_SOCKET_PATH_BYTES;
@@ -349,7 +349,7 @@ impl Host for LocalHost {
         // always reloads.
         if action != ServiceAction::Stop
             && let Some(reload) = manager.reload()
-            && !self.query(Query::ServiceFiles(service)).is_ok_and(|answer| has_read_files(&answer.stdout))
+            && !is_loaded(self, service)
         {
             self.change(&reload)?;
         }

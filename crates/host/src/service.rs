@@ -227,10 +227,15 @@ pub fn is_active(host: &dyn Observe, service: &str) -> Result<bool, HostError> {
     })
 }
 
+/// Whether systemd has loaded the present files of a unit. The question makes it load a new unit, which is much quicker than
+/// `daemon-reload`. A failure counts as no.
+pub fn is_loaded(host: &dyn Observe, unit: &str) -> bool {
+    host.query(Query::ServiceFiles(unit)).is_ok_and(|answer| has_read_files(&answer.stdout))
+}
+
 /// Whether the output of [`Query::ServiceFiles`] says that the loaded unit files are current. Unclear output
 /// counts as no.
-#[cfg(unix)]
-pub(crate) fn has_read_files(answer: &str) -> bool {
+fn has_read_files(answer: &str) -> bool {
     let says = |line: &str| answer.lines().any(|found| found == line);
     says("LoadState=loaded") && says("NeedDaemonReload=no")
 }

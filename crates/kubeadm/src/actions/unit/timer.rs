@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster::artifacts::layout::STATE_DIR;
 use host::action::Action;
 use host::files::FileSpec;
-use host::service::{ServiceAction, ServiceManager, is_active};
+use host::service::{ServiceAction, ServiceManager, is_active, is_loaded};
 use host::{Host, HostError, Observe};
 
 use super::{DIRECTORY, Unit, Variables, program, proof, renew, words_of};
@@ -15,6 +15,8 @@ use crate::Context;
 use crate::observed::private_place;
 
 const HOME: &str = "HOME";
+/// The target that starts timers at boot.
+const TIMERS_TARGET: &str = "timers.target";
 
 /// A Kubewright command that runs periodically.
 #[derive(Clone, Debug)]
@@ -60,11 +62,17 @@ impl Timer {
         let program = program::install(host)?;
         let [service, timer] = files(self.name);
         let environment = environment_file(self.name);
-        for (path, unit) in [(service, self.service(&program, &environment)), (timer, self.timer())] {
-            host.write_file(&FileSpec::new(&path, 0o644, unit.text().as_bytes()))?;
+        let is_replaced = host.info(&service)?.is_some();
+        for (path, unit) in [(&service, self.service(&program, &environment)), (&timer, self.timer())] {
+            host.write_file(&FileSpec::new(path, 0o644, unit.text().as_bytes()))?;
         }
-        host.act(Action::ReloadUnits)?;
-        host.act(Action::Enable(&unit(self.name)))?;
+        // `systemctl enable` makes the same link, but also reloads all units. That takes half a second on a node with Pods.
+        let links = Path::new(DIRECTORY).join(format!("{TIMERS_TARGET}.wants"));
+        host.create_directories(&links, 0o755)?;
+        host.replace_link(&links.join(unit(self.name)), &timer)?;
+        if is_replaced || !is_loaded(host, &format!("{}.service", self.name)) {
+            host.act(Action::ReloadUnits)?;
+        }
         // Restart it, because a running timer would keep counting from its earlier start.
         host.service(ServiceAction::Restart, &unit(self.name))?;
         renew(host)
@@ -124,7 +132,7 @@ impl Timer {
             .set("OnUnitActiveSec", self.every.as_secs())
             .set("AccuracySec", 1)
             .section("Install")
-            .set("WantedBy", "timers.target")
+            .set("WantedBy", TIMERS_TARGET)
     }
 }
 
