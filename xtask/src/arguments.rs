@@ -101,6 +101,16 @@ impl Arguments {
         text.parse().map_err(|_| Error::NoNumber { flag: name, value: text.to_owned() })
     }
 
+    /// The value of a flag as a number above zero. A campaign with no rounds would pass without having tested anything.
+    pub fn count<T: std::str::FromStr + Default + PartialOrd>(
+        &self,
+        name: &'static str,
+        default: T,
+    ) -> Result<T, Error> {
+        let count = self.number(name, default)?;
+        if count > T::default() { Ok(count) } else { Err(Error::NoCount { flag: name }) }
+    }
+
     /// The arguments without the flag `left_out`. Local paths are replaced by the placeholders `FILE` and `PATH`.
     pub fn retyped(&self, left_out: &str) -> Vec<String> {
         let given = self.flags.iter().filter(|(flag, _)| flag.name != left_out);

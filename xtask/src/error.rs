@@ -23,6 +23,8 @@ pub enum Error {
     NoValue { flag: &'static str },
     #[error("the flag {flag} needs a number, and {value} is none")]
     NoNumber { flag: &'static str, value: String },
+    #[error("the flag {flag} needs a number above zero")]
+    NoCount { flag: &'static str },
     #[error("the flag {flag} needs one of {allowed}, and {value} is none of them")]
     NoChoice { flag: &'static str, allowed: &'static str, value: String },
     #[error("unexpected word {word}; --help shows the usage")]

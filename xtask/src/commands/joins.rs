@@ -53,7 +53,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
          succeeds: etcd has five voting members and no learner. All four nodes leave, and the next round begins.\n\n| round | killed | all others \
          had joined after | learner of the killed node by then | the same command again |\n|---|---|---|---|---|\n"
     );
-    for number in 1..=arguments.number("--rounds", 20_usize)? {
+    for number in 1..=arguments.count("--rounds", 20_usize)? {
         let Round { victim, others, removed, again } = play(&cluster, number)?;
         let (others, again) = (others.as_secs_f64(), again.as_secs_f64());
         let removed = if removed { "removed" } else { "still there" };

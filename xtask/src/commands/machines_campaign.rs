@@ -34,7 +34,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         cluster: CLUSTER.parse()?,
         up: &words(format!("up {CLUSTER} --kubeadm upstream --kubernetes-version {version}{end}")),
         down: &words(format!("down {CLUSTER}")),
-        kills: arguments.number("--kills", 20)?,
+        kills: arguments.count("--kills", 20)?,
         seed: arguments.number("--seed", now.as_secs())?,
     };
     run_campaign(&campaign, &mut tell)?;

@@ -42,7 +42,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let writer = build::tool("careful-writer")?;
     let progress = Progress::begin();
     let scratch = std::env::temp_dir().join(format!("kubewright-power-cuts-{}", std::process::id()));
-    let outcome = cut(&progress, &writer, &scratch, arguments.number("--cuts", 100)?);
+    let outcome = cut(&progress, &writer, &scratch, arguments.count("--cuts", 100)?);
     // The mounts are in this process's own namespace, and disappear with it.
     let _: std::io::Result<()> = std::fs::remove_dir_all(&scratch);
     outcome

@@ -164,7 +164,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if !arguments.has("--render") {
         let stand = Stand::prepare(&lab, &set, &programs.ours)?;
         let bench = Bench { stand: &stand, programs: &programs };
-        let pairs = |measure: &Measure| arguments.number("--pairs", measure.pairs);
+        let pairs = |measure: &Measure| arguments.count("--pairs", measure.pairs);
         // A whole run that has stopped goes on with what it lacks.
         let is_lacking =
             |measure: &&Measure| store.load(measure.name).map_or(true, |it| it.len() != measure.pairs);

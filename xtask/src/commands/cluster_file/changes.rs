@@ -86,7 +86,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     beside_file(&trial, &table.before)?;
     write(&trial.file(), &(table.file + SETTINGS))?;
     trial.apply("two hosts become a cluster", "create the cluster")?;
-    for change in table.change.iter().take(arguments.number(STEPS.name, std::num::NonZeroUsize::MAX)?.get()) {
+    for change in table.change.iter().take(arguments.count(STEPS.name, usize::MAX)?) {
         let fields = change.fields.join(", ");
         make(&trial, change)?;
         progress.tell(&format!("{fields}: {:?}; restarted: {:?}", change.outcome, change.restarts));

@@ -59,7 +59,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     trial.on_first("all nodes are Ready", READY)?;
     let campaign = Campaign { place: trial.place.join("bin"), trial: &trial };
     campaign.install()?;
-    let every = arguments.number(EVERY.name, 1_usize)?.max(1);
+    let every = arguments.count(EVERY.name, 1_usize)?;
     let (killed, longest) = campaign.kill(every)?;
     progress.tell(&format!(
         "{killed} runs were killed; the longest wait for a lock: {:.1} s",
@@ -68,6 +68,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let (cut, until) = campaign.cut(killed * every / 2, every)?;
     progress
         .tell(&format!("{cut} lines were cut; the longest wait for a lock: {:.1} s", until.as_secs_f64()));
+    expect("runs were killed and cut off", killed > 0 && cut > 0, &format!("{killed} and {cut}"))?;
     trial.end()?;
     let body = format!(
         "A worker leaves a cluster of three hosts, and joins it again, by `kubewright cluster apply`. The run is killed at each question or \
@@ -109,7 +110,9 @@ impl Campaign<'_> {
             for (over, (what, listed)) in is_over.iter_mut().zip(CHANGES) {
                 self.describe(listed)?;
                 let run = self.disturb(question, Fault::Kill)?;
-                *over |= run.status.code().is_some();
+                let has_failed = run.status.code().is_some_and(|code| code != 0);
+                expect("a run that is not killed succeeds", !has_failed, &run.status.to_string())?;
+                *over |= run.status.success();
                 killed += usize::from(run.status.code().is_none());
                 let waited = self.complete(&format!("w2 {what}, killed at {question}"), listed)?;
                 longest = longest.max(waited);

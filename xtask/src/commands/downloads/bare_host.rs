@@ -35,7 +35,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let sites = ground.lab.dirs().state.join("bare-host-sites");
     super::publish(&ground.set, &sites)?;
     let pairs =
-        pairs::measure(arguments.number(PAIRS.name, 3)?, &mut |line| ground.progress.tell(line), |arm| {
+        pairs::measure(arguments.count(PAIRS.name, 3)?, &mut |line| ground.progress.tell(line), |arm| {
             measure(&ground, &program, &sites, arm)
         });
     std::fs::remove_dir_all(&sites).map_err(|source| Error::File { path: sites, source })?;

@@ -42,11 +42,11 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let program = build::chosen(&arguments)?;
     let stand = Stand { lab: &lab, set: &set, program: &program, progress: &progress };
     if parts.contains(&"pace") {
-        pace::run(&stand, arguments.number("--pairs", 5)?)?;
+        pace::run(&stand, arguments.count("--pairs", 5)?)?;
     }
     if parts.contains(&"kills") {
         let program = build::chosen_with(&arguments, &["failpoints"])?;
-        kills::run(&Stand { program: &program, ..stand }, arguments.number("--every", 1_usize)?.max(1))?;
+        kills::run(&Stand { program: &program, ..stand }, arguments.count("--every", 1_usize)?)?;
     }
 
     Ok(ExitCode::SUCCESS)

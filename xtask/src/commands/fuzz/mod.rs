@@ -25,7 +25,7 @@ pub const FLAGS: &[Flag] = &[
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
     dev::components::ensure_host_packages(&mut &progress)?;
-    let seconds = arguments.number("--seconds", 600)?;
+    let seconds = arguments.count("--seconds", 600)?;
     progress.tell("building");
     let mut table = outcome::HEADER.to_owned();
     let mut clean = true;

@@ -18,15 +18,16 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// Opens the ledger of a program and an operation. Each build of the program has its own ledger.
+    /// Opens the ledger of a program and an operation. Each build, with each version of Kubernetes, has its own ledger.
     pub fn open(
         directory: &Path,
         program: &Path,
+        version: &str,
         operation: Operation,
         sequel: Sequel,
     ) -> Result<Self, Error> {
         let mut hasher = DefaultHasher::new();
-        (read(program)?, sequel).hash(&mut hasher);
+        (read(program)?, version, sequel).hash(&mut hasher);
         let path = directory.join(format!("{}-{:016x}.jsonl", operation.name(), hasher.finish()));
         let text = if path.exists() { read(&path)? } else { Vec::new() };
         let parsed = text.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok());
@@ -50,6 +51,16 @@ impl Ledger {
         append().map_err(|source| Error::File { path: self.path.clone(), source })?;
         self.outcomes.insert(outcome.number, outcome);
         Ok(())
+    }
+
+    /// Forgets what interrupted campaigns have seen at other points.
+    pub fn limit_to(&mut self, chosen: &[usize]) {
+        self.outcomes.retain(|number, _| chosen.contains(number));
+    }
+
+    /// Deletes the ledger, so that the next campaign visits its points itself.
+    pub fn close(self) -> Result<(), Error> {
+        fs::remove_file(&self.path).map_err(|source| Error::File { path: self.path, source })
     }
 
     /// The number of points that were visited, and the number that passed.

@@ -56,7 +56,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         (false, true) => Sequel::AgainWithoutRecord,
         (false, false) => Sequel::Again,
     };
-    let mut ledger = Ledger::open(&directory, &program, operation, sequel)?;
+    let mut ledger = Ledger::open(&directory, &program, version, operation, sequel)?;
     let arena = Arena::prepare(&lab, &set, &program, operation, sequel)?;
     let unbroken = round::run_unbroken(&arena)?;
     let points = trace::points(&unbroken.trace);
@@ -66,9 +66,10 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         operation.name(),
         unbroken.took.as_secs_f64()
     ));
-    let every = arguments.number("--every", 1_usize)?.max(1);
+    let every = arguments.count("--every", 1_usize)?;
     let chosen: Vec<usize> = range(&arguments, counted)?.step_by(every).collect();
     super::expect("at least one point is chosen", !chosen.is_empty(), &format!("{counted} points in all"))?;
+    ledger.limit_to(&chosen);
     for number in &chosen {
         if !ledger.has_passed(*number) {
             visit(&arena, &unbroken, &mut ledger, *number, &mut tell)?;
@@ -87,9 +88,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     );
     let title = format!("{}{how}", operation.title());
     publish(&arguments, "kill", &title, &body)?;
-    // Judge only the chosen points. For a whole campaign, those are all that were counted.
-    let all_equal = chosen.iter().all(|number| ledger.has_passed(*number));
-    Ok(if all_equal { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    ledger.close()?;
+    Ok(if equal == chosen.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 fn visit(

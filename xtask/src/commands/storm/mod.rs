@@ -30,7 +30,7 @@ const PARTS: [&str; 3] = ["defaults", "tuned", "sizes"];
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let parts = arguments.parts(PARTS, |it| it)?;
     let is_selected = |part: &str| parts.contains(&part);
-    let (nodes, rounds) = (arguments.number(NODES.name, 1000)?, arguments.number(ROUNDS.name, 5)?);
+    let (nodes, rounds) = (arguments.count(NODES.name, 1000)?, arguments.count(ROUNDS.name, 5)?);
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let mut stand = Stand::up(&lab, &set, &build::chosen(&arguments)?, Story::begin(&progress))?;
     if is_selected("defaults") {

@@ -118,7 +118,7 @@ const GROUPS: [&[Hostile]; 3] = [&HOSTILE, &LATE, &CUT_OFF];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let (progress, lab) = (Progress::begin(), open_lab()?);
-    let number = arguments.number(HOSTS.name, 100_usize)?.min(250);
+    let number = arguments.count(HOSTS.name, 100_usize)?.min(250);
     let program = build::chosen(&arguments)?;
     let rootfs = components::ensure_debian(&lab.dirs().cache, DEBIAN, &mut &progress)?;
     let cluster = arguments.text(NAME.name).unwrap_or("thin-hosts").parse()?;

@@ -76,7 +76,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     let mut lines = |line: &str| progress.tell(line);
     let measured =
-        pairs::measure(arguments.number("--pairs", 5)?, &mut tell, |arm| stand.upgrade(arm, &mut lines))?;
+        pairs::measure(arguments.count("--pairs", 5)?, &mut tell, |arm| stand.upgrade(arm, &mut lines))?;
     let body = render(from, to, &measured);
     publish(&arguments, "upgrades", "Beside kubeadm", &body)?;
     Ok(ExitCode::SUCCESS)

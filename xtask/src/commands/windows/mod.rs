@@ -13,7 +13,6 @@ mod releases;
 mod stage;
 mod wine;
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -113,8 +112,8 @@ fn on_cluster(
 ) -> Result<(), Error> {
     let points = kills::Points {
         word: arguments.text(KILLED_COMMAND.name).unwrap_or_default(),
-        from: arguments.number(FROM.name, NonZeroUsize::MIN)?.get(),
-        every: arguments.number(EVERY.name, NonZeroUsize::MIN)?.get(),
+        from: arguments.count(FROM.name, 1)?,
+        every: arguments.count(EVERY.name, 1)?,
     };
     // Everything is compiled first, so that it does not starve the cluster.
     let linux = build::chosen(arguments)?;

@@ -35,11 +35,8 @@ const STEPS: Flag = Flag {
     value: Some("NUMBER"),
     help: "random steps of each life (default: 30, or 0 with --replay)",
 };
-const MINUTES: Flag = Flag {
-    name: "--minutes",
-    value: Some("NUMBER"),
-    help: "begin no random step after this time (default: 35)",
-};
+const MINUTES: Flag =
+    Flag { name: "--minutes", value: Some("NUMBER"), help: "begin no random step after this time" };
 const REPLAY: Flag =
     Flag { name: "--replay", value: Some("STEPS"), help: "begin with these steps, separated by commas" };
 const WITHOUT: Flag =
@@ -83,7 +80,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let seeds = arguments.number(SEED.name, 1_u32)?..=u32::MAX;
     let run = &Run {
         random_steps: arguments.number(STEPS.name, if arguments.has(REPLAY.name) { 0 } else { 30 })?,
-        time: Duration::from_mins(arguments.number(MINUTES.name, 35_u16)?.into()),
+        time: Duration::from_mins(arguments.count(MINUTES.name, u16::MAX)?.into()),
         supplies: Supplies::provide(build::chosen(&arguments)?, &needs, &progress)?,
         arguments: &arguments,
         rules: &rules,
