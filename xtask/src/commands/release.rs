@@ -7,7 +7,7 @@ use std::process::{Command, ExitCode};
 use dev::components::{Debian, default_cache_dir, ensure_debian};
 use dev::machine::vm::Processor;
 
-use super::packages::{self, Changes, Commit, DIGESTS, Tree, VERSION, answer};
+use super::packages::{self, Changes, DIGESTS, Tree, VERSION, answer};
 use super::test::expect;
 use crate::arguments::{Arguments, Flag};
 use crate::documents::{in_tree, read, write};
@@ -33,8 +33,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         !notes.is_empty(),
         "it has no such section",
     )?;
-    let commit = Commit::current()?;
-    expect("everything is committed", commit.is_clean, "git status lists changes")?;
+    let changes = answer(Command::new("git").args(["status", "--porcelain"]))?;
+    expect("everything is committed", changes.is_empty(), &changes)?;
     let tags = answer(Command::new("git").args(["tag", "--points-at", "HEAD"]))?;
     let tag = format!("v{VERSION}");
     expect(

@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use super::answer;
+use crate::commands::build;
 use crate::error::Error;
 
 pub struct Commit {
@@ -11,8 +12,8 @@ pub struct Commit {
     pub time: String,
     /// The commit time in the form `2026-12-20T17:00:00Z`.
     pub date: String,
-    /// Whether the working tree has no uncommitted changes.
-    pub is_clean: bool,
+    /// Whether the program's sources have no uncommitted changes. New verdicts of tests do not count.
+    is_clean: bool,
 }
 
 impl Commit {
@@ -26,7 +27,7 @@ impl Commit {
             id: git(&["rev-parse", "HEAD"])?,
             time: git(&["log", "-1", "--format=%ct"])?,
             date: git(&["log", "-1", "--format=%cd", date])?,
-            is_clean: git(&["status", "--porcelain"])?.is_empty(),
+            is_clean: build::is_same_program(&["HEAD"]),
         })
     }
 
