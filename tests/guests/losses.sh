@@ -33,7 +33,7 @@ picture() {
 # Whether the cluster works, and still knows its Secrets and an old token.
 works() {
     readable kept; KUBECONFIG=/dev/null k --server "https://$(address "$HOSTNAME"):6443" --certificate-authority $PKI/ca.crt --token "$(<old.token)" auth whoami >/dev/null
-    pgrep -x etcd; pgrep kube-controller; pgrep kube-scheduler; kubewright doctor -o 'jsonpath={.causes[*].code}' | not grep file-missing
+    pgrep -x etcd; pgrep kube-controller; pgrep kube-scheduler; kubewright doctor -o 'jsonpath=causes: {.causes[*].code}' | lacks file-missing
 }
 # eventually COMMAND...: repeats it until it succeeds. In the condition of a loop, `set -e` would not apply to it.
 eventually() {
