@@ -15,7 +15,7 @@ pub fn render() -> Result<String, Error> {
     let (mut rows, mut outcomes) = (BTreeMap::<_, [Vec<String>; 2]>::new(), Vec::new());
     for scenario in Scenario::all()? {
         let verdict = ScenarioVerdict::load(&scenario)?;
-        rows.entry(of_scenario(&verdict)).or_default()[0].push(scenario.name);
+        rows.entry(of_scenario(&scenario)?).or_default()[0].push(scenario.name);
         outcomes.extend(verdict.claims.iter().map(|it| it.outcome));
     }
     for campaign in CAMPAIGNS {
@@ -38,14 +38,16 @@ pub fn render() -> Result<String, Error> {
 }
 
 /// A scenario's verdict in a few words.
-pub fn of_scenario(verdict: &ScenarioVerdict) -> &'static str {
-    match ClaimOutcome::ALL.map(|outcome| verdict.count(outcome)) {
+pub fn of_scenario(scenario: &Scenario) -> Result<&'static str, Error> {
+    let verdict = ScenarioVerdict::load(scenario)?;
+    Ok(match ClaimOutcome::ALL.map(|outcome| verdict.count(outcome)) {
         [_, failed, _] if failed > 0 => "**failed**",
         [0, ..] => "no recorded run",
         [.., not_run] if not_run > 0 => "ran only in part",
         _ if verdict.claims.iter().any(|it| it.resumed) => "passed, but was resumed",
+        _ if !verdict.has_setup_of(scenario) => "passed with an earlier setup",
         _ => "passed",
-    }
+    })
 }
 
 /// The verdict of these parts of a campaign in a few words.

@@ -16,7 +16,7 @@ use crate::command::Command;
 use crate::documents::records::{Part, Record};
 use crate::documents::results::WRITE;
 use crate::documents::{figures, in_tree, origin, read, write};
-use crate::error::Error;
+use crate::error::{Error, report};
 use crate::progress::Progress;
 
 /// How many lines are kept of a campaign that writes no report.
@@ -36,6 +36,9 @@ pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST, PART, PROGR
 fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let (mut plans, progress, mut failed) = (Plan::read()?, Progress::begin(), Vec::new());
     let given = arguments.text(PROGRAM.name).map(|path| copy_aside(Path::new(path))).transpose()?;
+    // Once a build has replaced this file, the kernel no longer tells its path.
+    let xtask =
+        std::env::current_exe().map_err(|source| Error::File { path: "/proc/self/exe".into(), source })?;
     for campaign in arguments.parts(CAMPAIGNS, |it| it.name)? {
         let plan = plans.remove(campaign.name).unwrap_or_default();
         if plan.only_if_named && arguments.words.is_empty() {
@@ -53,25 +56,22 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             if arguments.has(LIST.name) {
                 continue;
             }
-            let changes = git(&["status", "--porcelain"], &sources)?;
-            expect(
-                "the sources are committed, so that a result can name them",
-                changes.is_empty() && build::is_same_program(&["HEAD"]),
-                &changes,
-            )?;
-            let program = program_for(campaign, given.as_deref(), plan.needs_failpoints(&part))?;
+            let program = require_committed(&sources)
+                .and_then(|()| program_for(campaign, given.as_deref(), plan.needs_failpoints(&part)));
+            let Ok(program) = program.inspect_err(report) else {
+                failed.push(line);
+                continue;
+            };
+            // A part that hangs and is interrupted must not keep its earlier verdict.
+            update(campaign, |record| record.parts.retain(|it| it.arguments != part))?;
             let part = Part {
                 sample: !plan.parts(false).contains(&part),
-                ..run_part(campaign, part, program.as_deref())?
+                ..run_part(&xtask, campaign, part, program.as_deref())?
             };
             if arguments.has(SHORT.name) && part.seconds > plan.minutes * 60 {
                 progress.tell(&format!("{line}: took longer than its minutes in tests/campaigns.toml"));
             }
-            // Another part may have ended meanwhile, in another process.
-            let mut record = Record::of(campaign.name)?;
-            add(&mut record, part, &plan);
-            record.store(campaign.name)?;
-            figures::publish()?;
+            update(campaign, |record| add(record, part, &plan))?;
         }
         // A part that has missed a target is not repeated, but fails every run.
         let parts = Record::of(campaign.name)?
@@ -82,6 +82,20 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     failed.iter().for_each(|line| println!("failed: {line}"));
     Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn require_committed(sources: &[String]) -> Result<(), Error> {
+    let changes = git(&["status", "--porcelain"], sources)?;
+    let are_committed = changes.is_empty() && build::is_same_program(&["HEAD"]);
+    expect("the sources are committed, so that a result can name them", are_committed, &changes)
+}
+
+/// Changes a record and the pages that show it. Reads it again, because a part may have ended in another process.
+fn update(campaign: &Command, change: impl FnOnce(&mut Record)) -> Result<(), Error> {
+    let mut record = Record::of(campaign.name)?;
+    change(&mut record);
+    record.store(campaign.name)?;
+    figures::publish()
 }
 
 /// The build that a part tests. `None` if its campaign takes no `--program`.
@@ -100,7 +114,7 @@ fn program_for(
 
 /// Copies a build of the present sources to a place of its own, because some campaigns build the packages again.
 fn copy_aside(program: &Path) -> Result<PathBuf, Error> {
-    let BuildIdentity { commit, sha256 } = BuildIdentity::of(program)?;
+    let BuildIdentity { commit, sha256, .. } = BuildIdentity::of(program)?;
     expect(
         "the binary was built from the committed sources of this checkout",
         build::is_same_program(&[&commit]),
@@ -137,14 +151,18 @@ fn due(plan: &Plan, is_short: bool, record: &Record, is_current: impl Fn(&Part) 
 }
 
 /// Runs a part in a process of its own, which cannot take the others down.
-fn run_part(campaign: &Command, arguments: String, program: Option<&Path>) -> Result<Part, Error> {
+fn run_part(
+    xtask: &Path,
+    campaign: &Command,
+    arguments: String,
+    program: Option<&Path>,
+) -> Result<Part, Error> {
     let harness = git(&["log", "-1", "--format=%h"], &[])?.trim().to_owned();
-    let BuildIdentity { commit, sha256 } = match program {
+    let BuildIdentity { commit, sha256, .. } = match program {
         Some(program) => BuildIdentity::of(program)?,
-        None => BuildIdentity { commit: harness.clone(), sha256: String::new() },
+        None => BuildIdentity { commit: harness.clone(), ..BuildIdentity::default() },
     };
     let failed = |source| Error::Build { command: format!("cargo xtask campaign {}", campaign.name), source };
-    let xtask = std::env::current_exe().map_err(failed)?;
     let report = xtask.with_file_name(format!("report-{}.md", campaign.name));
     write(&report, "")?;
 

@@ -16,6 +16,9 @@ pub struct BuildIdentity {
     /// Ends in `-dirty` if the sources had changes.
     pub commit: String,
     pub sha256: String,
+    /// Whether it has the feature `failpoints`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failpoints: bool,
 }
 
 /// What the program is built from.
@@ -30,6 +33,7 @@ impl BuildIdentity {
         Ok(Self {
             commit,
             sha256: answer(Command::new("sha256sum").arg(program))?.chars().take(64).collect(),
+            failpoints: has_failpoints(program),
         })
     }
 
@@ -49,7 +53,7 @@ pub fn is_same_program(commits: &[&str]) -> bool {
 }
 
 /// Whether a build has the feature `failpoints`: only then does it refuse a malformed point.
-pub fn has_failpoints(program: &Path) -> bool {
+fn has_failpoints(program: &Path) -> bool {
     let output = Command::new(program)
         .arg("version")
         .envs([("KUBEWRIGHT_TRACE", "/dev/null"), ("KUBEWRIGHT_KILL", "nowhere")])
@@ -77,7 +81,11 @@ mod tests {
         {
             let version =
                 format!(r#"{{"clientVersion": {{"gitCommit": "{commit}", "gitTreeState": "{state}"}}}}"#);
-            let build = |sha256: &str| BuildIdentity { commit: commit_in(&version), sha256: sha256.into() };
+            let build = |sha256: &str| BuildIdentity {
+                commit: commit_in(&version),
+                sha256: sha256.into(),
+                failpoints: false,
+            };
             assert!(build("a").has_sources_of(&build("a")));
             assert_eq!(build("a").has_sources_of(&build("b")), is_same);
         }

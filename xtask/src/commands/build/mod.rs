@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 pub use c_compiler::variables as variables_of_c;
-pub use identity::{BuildIdentity, has_failpoints, is_same_program};
+pub use identity::{BuildIdentity, is_same_program};
 pub use target::{MAC, TARGETS, Target, WINDOWS};
 
 use super::BUILD;

@@ -40,7 +40,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         if arguments.has(DUE.name) && ScenarioVerdict::load(scenario)?.has_passed_with(&build, scenario) {
             continue;
         }
-        if scenario.needs.failpoints && !build::has_failpoints(&program) {
+        if scenario.needs.failpoints && !build.failpoints {
             println!("{} cannot run: it needs a build with the feature failpoints", scenario.name);
             has_passed = false;
         } else {

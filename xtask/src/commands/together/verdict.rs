@@ -65,17 +65,26 @@ impl ScenarioVerdict {
         write_toml(&path(scenario), self)
     }
 
+    /// Keeps the verdicts up to the first claim that has changed or moved, because the later ones ran on what it left.
     fn fitted_to(&self, scenario: &Scenario) -> Self {
-        let verdict_of = |claim: &Claim| {
-            let not_run =
-                ClaimVerdict { text: claim.text.clone(), steps: claim.digest(), ..ClaimVerdict::default() };
-            self.claims
-                .iter()
-                .find(|it| it.text == not_run.text && it.steps == not_run.steps)
-                .cloned()
-                .unwrap_or(not_run)
+        let not_run = |claim: &Claim| ClaimVerdict {
+            text: claim.text.clone(),
+            steps: claim.digest(),
+            ..ClaimVerdict::default()
         };
-        Self { setup: self.setup.clone(), claims: scenario.claims.iter().map(verdict_of).collect() }
+        let mut claims: Vec<_> = scenario.claims.iter().map(not_run).collect();
+        let pairs = claims.iter_mut().zip(&self.claims);
+        for (claim, recorded) in
+            pairs.take_while(|(claim, it)| it.text == claim.text && it.steps == claim.steps)
+        {
+            claim.clone_from(recorded);
+        }
+        Self { setup: self.setup.clone(), claims }
+    }
+
+    /// Whether the run had the present needs and functions of the scenario.
+    pub fn has_setup_of(&self, scenario: &Scenario) -> bool {
+        self.setup == scenario.setup
     }
 
     /// Notes the end of a claim.
@@ -92,11 +101,15 @@ impl ScenarioVerdict {
 
     /// Whether all claims have passed in one run, with the sources of this build and the present setup.
     pub fn has_passed_with(&self, build: &BuildIdentity, scenario: &Scenario) -> bool {
-        self.setup == scenario.setup
+        let stands_for_build = |tested: &BuildIdentity| {
+            tested.has_sources_of(build)
+                && (scenario.needs.failpoints || tested.failpoints == build.failpoints)
+        };
+        self.has_setup_of(scenario)
             && self.claims.iter().all(|it| {
                 it.outcome == ClaimOutcome::Passed
                     && !it.resumed
-                    && it.build.as_ref().is_some_and(|tested| tested.has_sources_of(build))
+                    && it.build.as_ref().is_some_and(stands_for_build)
             })
     }
 }
@@ -137,6 +150,20 @@ mod tests {
                 after_run(false).fitted_to(&changed).claims.iter().map(|it| it.outcome).collect();
             assert_eq!(outcomes, [Passed, NotRun], "{to}");
         }
+    }
+
+    #[test]
+    fn a_claim_has_not_run_after_a_change_of_an_earlier_one() {
+        for (from, to) in [("does a", "does d"), ("= A\ncp1 does a\n", "")] {
+            let changed = Scenario::parse("name", &TEXT.replace(from, to)).unwrap();
+            assert_eq!(after_run(false).fitted_to(&changed).count(Passed), 0, "{from}");
+        }
+    }
+
+    #[test]
+    fn builds_with_and_without_failpoints_do_not_stand_for_each_other() {
+        let build = BuildIdentity { failpoints: true, ..BuildIdentity::default() };
+        assert!(!after_run(false).has_passed_with(&build, &Scenario::parse("name", TEXT).unwrap()));
     }
 
     #[test]
