@@ -37,11 +37,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         Err(e) => (Vec::new(), Some(Failure::of(&e).reference_text)),
     };
     let nodes: BTreeMap<&str, &KnownNode> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
-    let rows: Vec<Row<'_>> = file
-        .hosts
-        .iter()
-        .map(|host| row(host, &arrival, nodes.get(host.name.as_str()).copied(), silence.is_some()))
-        .collect();
+    let rows: Vec<Row<'_>> =
+        file.hosts.iter().map(|host| row(host, &arrival, &nodes, silence.is_some())).collect();
     if let Some(page) = page {
         page.write(command, &statuses(&arrival, &rows))?;
     }
@@ -80,9 +77,17 @@ fn statuses(arrival: &Arrival<'_>, rows: &[Row<'_>]) -> Vec<HostStatus> {
     rows.iter().filter(|row| row.host.state == State::Present).map(status).collect()
 }
 
-fn row<'a>(host: &'a HostSpec, arrival: &Arrival<'_>, node: Option<&KnownNode>, is_silent: bool) -> Row<'a> {
+fn row<'a>(
+    host: &'a HostSpec,
+    arrival: &Arrival<'_>,
+    nodes: &BTreeMap<&str, &KnownNode>,
+    is_silent: bool,
+) -> Row<'a> {
+    let node = nodes.get(host.name.as_str());
     let facts = arrival.hosts.get(&host.name).map(|(facts, _)| facts);
     let (is_well, state) = match (facts.map(|facts| facts.node.is_some()), node) {
+        // Without any node in the list, the cluster has not been asked.
+        (None, None) if host.state == State::Absent && !nodes.is_empty() => (true, "removed"),
         (None, _) => (false, "cannot be reached"),
         (Some(false), _) => (host.state == State::Absent, "no node"),
         (Some(true), None) if is_silent => (false, UNCONFIRMED),
