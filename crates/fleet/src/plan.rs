@@ -252,7 +252,8 @@ pub fn member<'f>(file: &'f ClusterFile, hosts: &BTreeMap<String, (HostFacts, i6
 pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let view = View::of(file, seen);
     let of_cluster = view.member.map(|member| Consequences::of_cluster(file, seen, member));
-    let (Consequences { mut steps, mut notes }, remembered) = of_cluster.unwrap_or_default();
+    let (Consequences { mut steps, mut notes }, remembered) =
+        of_cluster.unwrap_or_else(|| (Consequences::of_new_cluster(file), BTreeMap::new()));
     let mut faults = twins(&seen.hosts);
     for host in &file.hosts {
         let mut say = |message| {

@@ -179,6 +179,15 @@ impl Consequences {
         (this, fields)
     }
 
+    /// Notes the bundles that cannot be read, before there is a cluster.
+    pub(super) fn of_new_cluster(file: &ClusterFile) -> Self {
+        let mut this = Self::default();
+        for reason in file.bundle.0.iter().filter_map(|bundle| bundle.contents.as_ref().err()) {
+            this.unreadable_bundle(format!("cannot be installed: {reason}"), &file.kubernetes_version);
+        }
+        this
+    }
+
     /// Plans for the sizes of add-ons, with the step running on `host`. `planned` are all other steps.
     pub(super) fn of_addons(
         file: &ClusterFile,
@@ -211,13 +220,17 @@ impl Consequences {
         this
     }
 
+    fn unreadable_bundle(&mut self, message: String, version: &str) {
+        let help = format!(
+            "correct its name, or create it: kubewright bundle create --kubernetes-version {version}"
+        );
+        self.note(None, "bundle", message, &help);
+    }
+
     fn bundle_file(&mut self, bundle: &Bundle, version: &str) {
         match &bundle.contents {
             Err(reason) => {
-                let help = format!(
-                    "correct its name, or create it: kubewright bundle create --kubernetes-version {version}"
-                );
-                self.note(None, "bundle", format!("is not compared with the nodes: {reason}"), &help);
+                self.unreadable_bundle(format!("is not compared with the nodes: {reason}"), version)
             }
             Ok(contents) if contents.version != version => {
                 let message = format!(

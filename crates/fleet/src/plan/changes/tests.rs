@@ -63,6 +63,17 @@ fn check(file: &ClusterFile, seen: &FleetState, expected: &[&str]) -> Plan {
 }
 
 #[test]
+fn the_plan_of_a_new_cluster_names_a_missing_bundle() {
+    let seen =
+        FleetState { hosts: [("cp1".into(), (HostFacts::default(), 0))].into(), ..FleetState::default() };
+    let notes = plan(&file("bundle: b", ""), &seen).unwrap().notes;
+    assert!(
+        notes.iter().any(|it| it.field == "bundle" && it.message.starts_with("cannot be installed")),
+        "{notes:?}"
+    );
+}
+
+#[test]
 fn a_network_is_updated_and_never_replaced() {
     let with = |plugin: Option<&str>, former: Option<&str>| {
         let mut seen = cluster();
