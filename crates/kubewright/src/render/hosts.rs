@@ -1,6 +1,6 @@
 //! Shows the progress of many hosts at once: one updating line for each host on a terminal, plain lines in a log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
@@ -30,6 +30,8 @@ struct State {
     working: BTreeMap<String, Work>,
     /// The number of status lines on the screen, which the next update replaces.
     drawn: usize,
+    /// The warnings that were printed, each with its host. Several phases may give the same one.
+    warnings: BTreeSet<(String, String)>,
 }
 
 struct Work {
@@ -67,7 +69,8 @@ impl HostLines {
         let detail = detail.replace('\n', " ");
         self.change(|state| {
             let Some(work) = state.working.get_mut(host) else { return String::new() };
-            if work.detail == detail {
+            if work.detail == detail || (is_lasting && !state.warnings.insert((host.into(), detail.clone())))
+            {
                 return String::new();
             }
             work.detail.clone_from(&detail);
@@ -149,6 +152,16 @@ mod tests {
         let state = lines.state.lock().unwrap();
         assert_eq!(lines.moving(&state, 40), ["   0 s  w1   join as a worker node: wai\n"]);
         assert_eq!(state.drawn, 1);
+    }
+
+    #[test]
+    fn a_warning_is_shown_once_for_each_host() {
+        let lines = lines(Screen::Log);
+        for (host, shown) in [("cp1", "warning: a"), ("cp1", ""), ("w1", "warning: a")] {
+            lines.begun(host, "join");
+            lines.event(host, &json!({ "event": "warning", "message": "a" }));
+            assert_eq!(lines.state.lock().unwrap().working[host].detail, shown);
+        }
     }
 
     #[test]
