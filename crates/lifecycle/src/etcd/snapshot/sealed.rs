@@ -66,6 +66,7 @@ impl Explain for SealError {
                     .into(),
             ),
             Self::Sealed { .. } => Some("use the key that was printed when the snapshot was saved".into()),
+            Self::Missing { .. } => Some("check the path, or copy the file to this host".into()),
             Self::NoControlPlane => Some("run the command on a control-plane node".into()),
             _ => self.inner()?.help(),
         }

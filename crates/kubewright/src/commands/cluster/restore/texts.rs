@@ -65,10 +65,9 @@ pub(super) fn consequences(
 fn of_backup(file: &ClusterFile, fetched: &Fetched<'_>, wish: &RestoreWish) -> Vec<String> {
     let (name, backup) = (&fetched.source.name, &fetched.source.inventory);
     let loss = match fetched.time {
-        Some(time) => format!(
-            "since {time} are lost, those of {}",
-            human_duration::short(wish.now.duration_since(time))
-        ),
+        Some(time) => {
+            format!("since {time} ({} ago) are lost", human_duration::short(wish.now.duration_since(time)))
+        }
         None => format!("after revision {} are lost", backup.revision),
     };
     let mut lines = vec![
