@@ -78,12 +78,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 
     let every = arguments.count("--every", 1_usize)?;
     let (trace, recorded_here) = unbroken(&mut stage)?;
-    let switches: Vec<_> =
-        (1..).zip(&trace).filter(|(_, it)| switches_manifest(it)).map(|(number, _)| number).collect();
-    expect("the trace shows where manifests are switched", !switches.is_empty(), "none")?;
-    let is_due = |number: &usize| {
-        number.is_multiple_of(every) || recorded_here.contains(number) || switches.contains(number)
-    };
+    // The scenario `upgrade-kills` has the switch of each manifest, which a stride would miss.
+    let is_due = |number: &usize| number.is_multiple_of(every) || recorded_here.contains(number);
     let before = (1..=trace.len()).filter(|number| !is_final(&trace, *number)).filter(is_due);
     drop(stage);
     let mut stage = make()?;
@@ -125,10 +121,6 @@ fn recorded(trace: &[Mutation]) -> impl Iterator<Item = usize> {
     appended
         .filter(|(_, mutation)| mutation.kind == "append" && mutation.what.ends_with(RECORD))
         .map(|(index, _)| index + 1)
-}
-
-fn switches_manifest(mutation: &Mutation) -> bool {
-    mutation.kind == "rename" && mutation.what.contains("/etc/kubernetes/manifests/")
 }
 
 /// Whether a mutation comes after the point of no return.
