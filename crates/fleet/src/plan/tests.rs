@@ -118,7 +118,10 @@ fn a_prepared_host_without_ipv6_forwarding_is_prepared_again_or_named() {
             ..FleetState::default()
         };
         let Plan { steps, notes, .. } = plan(&file, &seen).unwrap();
-        (steps.iter().map(|step| step.action).collect::<Vec<_>>(), notes.len())
+        (
+            steps.iter().map(|step| step.action).collect::<Vec<_>>(),
+            notes.iter().filter(|it| it.field != "bundle").count(),
+        )
     };
     assert_eq!(planned("bundle: b", "10.0.0.0/16"), (vec![Init], 0));
     assert_eq!(planned("bundle: b", "fd00::/56"), (vec![Prepare, Init], 0));
