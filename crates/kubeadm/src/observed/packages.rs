@@ -28,6 +28,8 @@ const AUTOMATIC: &str = "/var/lib/apt/extended_states";
 const REPOSITORIES: [&str; 2] = ["/etc/yum.repos.d", "/etc/zypp/repos.d"];
 const EXCLUDING: [&str; 4] = ["/etc/dnf/dnf.conf", "/etc/yum.conf", VERSION_LOCKS, "/etc/zypp/locks"];
 const VERSION_LOCKS: &str = "/etc/dnf/plugins/versionlock.list";
+/// Has a file `NAME.list` with the paths of each package.
+const DPKG_LISTS: &str = "/var/lib/dpkg/info";
 const DIVERSIONS: &str = "/var/lib/dpkg/diversions";
 
 /// A package on this host.
@@ -104,10 +106,45 @@ pub fn kubernetes_version(package_version: &str) -> Option<KubernetesVersion> {
 pub fn files_of_dpkg(host: &dyn Observe) -> Result<BTreeSet<PathBuf>, HostError> {
     let mut files = BTreeSet::new();
     for name in EXCLUDED.split(' ') {
-        let list = host.read(Path::new(&format!("/var/lib/dpkg/info/{name}.list")))?.unwrap_or_default();
-        files.extend(String::from_utf8_lossy(&list).lines().map(PathBuf::from));
+        files.extend(load_dpkg_list(host, Path::new(&format!("{DPKG_LISTS}/{name}.list")))?);
     }
     Ok(files)
+}
+
+fn load_dpkg_list(host: &dyn Observe, path: &Path) -> Result<Vec<PathBuf>, HostError> {
+    let list = host.read(path)?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&list).lines().map(PathBuf::from).collect())
+}
+
+/// Returns the files among `paths` that a deb or rpm package owns.
+pub fn owned(host: &dyn Observe, paths: &BTreeSet<PathBuf>) -> Result<BTreeSet<PathBuf>, HostError> {
+    let mut found = BTreeSet::new();
+    for name in host.list(Path::new(DPKG_LISTS))?.unwrap_or_default() {
+        let list = Path::new(DPKG_LISTS).join(name);
+        if list.extension().is_some_and(|extension| extension == "list") {
+            for file in load_dpkg_list(host, &list)? {
+                // Packages may still name `/lib` and `/bin`, which are links into `/usr`.
+                let merged = PathBuf::from(format!("/usr{}", file.display()));
+                found.extend([file, merged].into_iter().filter(|path| paths.contains(path)));
+            }
+        }
+    }
+    if host.find_program("rpm").is_some() {
+        for path in paths {
+            let answer = host.query(Query::RpmOwner(path.as_path()))?;
+            // rpm exits with 1 if no package owns the file.
+            if answer.success {
+                found.insert(path.clone());
+            } else if answer.code != Some(1) {
+                return Err(HostError::Failed {
+                    command: format!("rpm --query --file {}", path.display()),
+                    status: answer.status,
+                    stderr: answer.stderr.trim().to_owned(),
+                });
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// The files of packages in whose place Kubewright has installed a bundle's.
@@ -257,7 +294,7 @@ fn matches(pattern: &str, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testbed::fake_host::{FakeHost, output};
+    use crate::testbed::fake_host::{FakeHost, exited, output};
 
     fn found(host: &FakeHost) -> Vec<(String, bool)> {
         kubernetes(host)
@@ -335,5 +372,17 @@ mod tests {
             found.into_iter().collect::<Vec<_>>(),
             ["bash", "gpg-pubkey-5a6340b3", "gpg-pubkey-fd431d51"]
         );
+    }
+
+    #[test]
+    fn rpm_reports_which_files_are_owned() {
+        let paths = BTreeSet::from([PathBuf::from(KUBELET_PROGRAM)]);
+        let count = |code: i32| {
+            let mut host = FakeHost::ready();
+            host.programs.insert("rpm");
+            host.says(&format!("RpmOwner({KUBELET_PROGRAM:?})"), exited(code, ""));
+            owned(&host, &paths).ok().map(|found| found.len())
+        };
+        assert_eq!([0, 1, 127].map(count), [Some(1), Some(0), None]);
     }
 }

@@ -57,8 +57,8 @@ fn run_unprepare(command: &Command<'_>) -> Result<(), Failure> {
             let text = match paths.as_str() {
                 "" => "\nThe original state of this machine was restored.\n".to_owned(),
                 paths => format!(
-                    "\nThe original state of this machine was restored, except for these paths, which are not \
-                     regular files and were not created by 'node prepare':\n{paths}"
+                    "\nThe original state of this machine was restored, except for these paths, which now \
+                     belong to a package or are not regular files:\n{paths}"
                 ),
             };
             command.report(&text, json!({ "result": "done", "changed": true, "left": left }));

@@ -191,8 +191,21 @@ impl Earlier {
         Ok(host.write_file(&FileSpec::new(&state.join(NOTES), 0o600, &text))?)
     }
 
+    /// The files that `node prepare` created, and that a package owns by now. Files in `/etc` do not count, because
+    /// they can keep Kubewright's settings when a package is installed.
+    fn packaged(&self, host: &dyn Observe) -> Result<BTreeSet<PathBuf>, HostError> {
+        let mut created = BTreeSet::new();
+        for (path, kept) in &self.files {
+            if kept.is_none() && !path.starts_with("/etc") && host.info(path)?.is_some() {
+                created.insert(path.clone());
+            }
+        }
+        packages::owned(host, &created)
+    }
+
     /// Describes what [`Self::bring_back`] would do.
     pub fn sentences(&self, host: &dyn Observe) -> Result<Vec<String>, HostError> {
+        let packaged = self.packaged(host)?;
         let services = self.services.iter().map(|service| {
             if self.runtime.contains(service) {
                 format!("disable {service} at boot")
@@ -205,9 +218,16 @@ impl Earlier {
             self.runtime.iter().map(|service| format!("restart {service} with its earlier settings"));
         let files = self.files.iter().map(|(path, kept)| match kept {
             Some(_) => format!("restore {}", path.display()),
+            None if packaged.contains(path) => {
+                format!("leave {} to the package that owns it", path.display())
+            }
             None => format!("remove {}", path.display()),
         });
-        let directories = self.directories.iter().map(|path| format!("remove {}", path.display()));
+        let directories = self
+            .directories
+            .iter()
+            .filter(|path| !holds_any(path, &packaged))
+            .map(|path| format!("remove {}", path.display()));
         let parameters = self.parameters.iter().map(|(name, value)| format!("set {name} to {value}"));
         let swap = self.swap.iter().map(|space| format!("turn on swap on {}", space.display()));
         let interfaces = self.interfaces.iter().map(|name| format!("remove the network interface {name}"));
@@ -220,10 +240,10 @@ impl Earlier {
     }
 
     /// Restores the original state. If a step fails, the others still run, and Kubewright and its record stay for a
-    /// retry. Returns the paths that are no longer regular files. They are kept, because `node prepare` did not create
-    /// them.
+    /// retry. Returns the paths that are no longer regular files, or that a package owns by now. They are kept.
     pub fn bring_back(&self, context: Context<'_>, state: &Path) -> Result<Vec<PathBuf>, PrepareError> {
         let host = context.host;
+        let packaged = self.packaged(host)?;
         self.sentences(host)?.iter().for_each(|sentence| context.tell(doing(sentence)));
         for service in &self.services {
             // Errors are only logged, because an interrupted run may already have removed the service.
@@ -237,7 +257,11 @@ impl Earlier {
         }
         let mut left = Vec::new();
         let mut failures = Vec::new();
-        let (own, others): (Vec<_>, Vec<_>) = self.files.iter().partition(|(path, _)| is_itself(path));
+        let (own, others): (Vec<_>, Vec<_>) = self
+            .files
+            .iter()
+            .filter(|(path, _)| !packaged.contains(*path))
+            .partition(|(path, _)| is_itself(path));
         let (replaced, new): (Vec<_>, Vec<_>) = others.into_iter().partition(|(_, kept)| kept.is_some());
         for (path, kept) in new {
             left.extend(restore(context, path, kept.as_ref()).unwrap_or_else(|e| failed(&mut failures, e)));
@@ -257,7 +281,7 @@ impl Earlier {
         if self.files.contains_key(Path::new(network::MANAGER_FILE)) {
             note(context, host.service(ServiceAction::Reload, network::MANAGER));
         }
-        failures.extend(self.remove_directories(host));
+        failures.extend(self.remove_directories(host, &packaged));
         for (name, value) in parameters::in_order(&self.parameters) {
             note(context, host.act(Action::SetParameter { name, value }));
         }
@@ -286,8 +310,9 @@ impl Earlier {
         for (path, kept) in own {
             left.extend(restore(context, path, kept.as_ref())?);
         }
-        report(context, self.remove_directories(host))?;
+        report(context, self.remove_directories(host, &packaged))?;
         host.remove_tree(&state.join("earlier"), KeepTop::Remove)?;
+        left.extend(packaged.into_iter().filter(|path| host.exists(path)));
         Ok(left)
     }
 
@@ -301,7 +326,7 @@ impl Earlier {
 
     /// Removes the directories that did not exist before, if they are empty or hold only component data. Returns the
     /// errors.
-    fn remove_directories(&self, host: &dyn Host) -> Vec<HostError> {
+    fn remove_directories(&self, host: &dyn Host, packaged: &BTreeSet<PathBuf>) -> Vec<HostError> {
         let mut failures = Vec::new();
         let kubelet = Path::new(KUBELET_DIR);
         if self.directories.contains(kubelet)
@@ -312,7 +337,7 @@ impl Earlier {
         let is_mounted = !failures.is_empty();
         for directory in self.directories.iter().rev().filter(|it| !is_mounted || !it.starts_with(kubelet)) {
             let is_data = DATA.iter().any(|data| directory.starts_with(data));
-            let removed = if is_data {
+            let removed = if is_data && !holds_any(directory, packaged) {
                 host.remove_tree(directory, KeepTop::Remove)
             } else {
                 host.remove_if_empty(directory)
@@ -321,6 +346,10 @@ impl Earlier {
         }
         failures
     }
+}
+
+fn holds_any(directory: &Path, files: &BTreeSet<PathBuf>) -> bool {
+    files.iter().any(|file| file.starts_with(directory))
 }
 
 /// Whether the file is Kubewright itself, under any of its names.
@@ -511,5 +540,26 @@ mod tests {
         assert!(host.info(Path::new("/usr/bin/kubelet")).unwrap().is_some());
         assert!(host.info(Path::new("/usr/bin/ctr")).unwrap().is_none());
         assert_eq!(host.read(Path::new("/etc/a")).unwrap().unwrap(), b"mine");
+    }
+
+    #[test]
+    fn files_that_a_package_owns_by_now_stay() {
+        let staying = ["/opt/cni/bin/bridge", "/usr/bin/kubewright", "/usr/lib/kubelet.service"];
+        let removed = ["/etc/crictl.yaml", "/usr/bin/kubectl"];
+        let mut earlier = Earlier::default();
+        earlier.directories.insert("/opt/cni".into());
+        let mut machine = FakeHost::ready();
+        for path in staying.into_iter().chain(removed) {
+            machine.file(path, "");
+            earlier.files.insert(path.into(), None);
+        }
+        machine
+            .file("/state/earlier/notes.json", "{}")
+            .file("/var/lib/dpkg/info/a.list", "/usr/bin\n/usr/bin/kubewright\n/etc/crictl.yaml\n")
+            .file("/var/lib/dpkg/info/b.list", "/opt/cni/bin/bridge\n/lib/kubelet.service\n");
+        let testbed = Testbed::new(machine);
+        let (left, host) = testbed.run(async |context| earlier.bring_back(context, Path::new("/state")));
+        assert_eq!(left.unwrap(), staying.map(PathBuf::from));
+        assert_eq!(removed.map(|path| host.exists(Path::new(path))), [false; 2]);
     }
 }

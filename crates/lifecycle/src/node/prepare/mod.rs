@@ -178,7 +178,7 @@ async fn carry_out(
     Ok(Preparation::Done(Prepared { version: supply.version().to_owned(), identity }))
 }
 
-/// Undoes `node prepare`. Returns the paths that were left alone because they are no longer regular files.
+/// Undoes `node prepare`. Returns the paths that were left alone: files of packages, and what is no longer a regular file.
 pub fn unprepare(context: Context<'_>, dry_run: bool) -> Result<Preparation<Vec<PathBuf>>, PrepareError> {
     let host = context.host;
     let Some(earlier) = Earlier::load(host, context.state_directory)? else {
