@@ -119,7 +119,11 @@ pub(super) fn carry_out(
     }
     let is_restore = scope == Scope::Restore;
     let story = Story::begin(command, file);
-    story.planned(file, &shown);
+    if is_restore {
+        story.planned_part(file, &shown);
+    } else {
+        story.planned(file, &shown);
+    }
     let holder = holder(command, path);
     let failed = |e: FleetError| Failure::of(&e);
     // Outdated units are no reason to stop.
@@ -185,7 +189,8 @@ pub(super) fn carry_out(
             fleet.end_restore(&seen.hosts, current.takes_over).map_err(failed)?;
         }
     }
-    story.end(file, &current, outcome, all_is_well(&current))
+    let sentence = if is_restore { "These steps are done" } else { all_is_well(&current) };
+    story.end(file, &current, outcome, sentence)
 }
 
 /// Refuses files that the API server rejects in the sandbox. If it cannot run, the user decides.

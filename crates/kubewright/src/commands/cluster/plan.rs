@@ -150,15 +150,18 @@ pub(super) fn all_is_well(plan: &Plan) -> &'static str {
 
 /// Formats the plan as text.
 pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
+    let details = steps_and_notes(file, plan);
+    if plan.steps.is_empty() { format!("{}.\n{details}", all_is_well(plan)) } else { details }
+}
+
+/// Formats the plan without the sentence that nothing is left to do.
+pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
     let mut text = String::new();
     for step in &plan.steps {
         text.push_str(&format!("{:width$}  {step}\n", step.host));
         let details = step.changes.iter().filter(|_| step.entry.is_some());
         text.extend(details.map(|change| format!("{:width$}    {}\n", "", table::cell(&change.to_string()))));
-    }
-    if plan.steps.is_empty() {
-        text.push_str(&format!("{}.\n", all_is_well(plan)));
     }
     if file.ca_cert_hash.is_some() && plan.steps.iter().any(|step| step.action == Action::Init) {
         text.push_str("\nnote: no host is a control-plane node of the cluster that caCertHash names; this creates a new one\n");
@@ -340,5 +343,12 @@ mod tests {
         );
         assert!(stays.starts_with("  cp1  /etc/crictl.yaml: a is 2, was 1\n  help"), "{stays}");
         assert!(!text(&file, &plan(Vec::new())).contains("overwrite"));
+    }
+
+    #[test]
+    fn a_part_of_a_run_does_not_report_that_all_is_done() {
+        let (file, plan) = (ClusterFile::default(), Plan::default());
+        assert_eq!(text(&file, &plan), "All hosts are what the file says.\n");
+        assert_eq!(steps_and_notes(&file, &plan), "");
     }
 }

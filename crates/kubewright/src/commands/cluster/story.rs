@@ -13,7 +13,7 @@ use fleet::run::{HostEvent, RunSummary};
 use host::Diagnostic;
 use serde_json::{Value, json};
 
-use super::plan::text;
+use super::plan::{steps_and_notes, text};
 use super::{Command, Failure, Output};
 use crate::commands::operation;
 use crate::render::{self, HostLines, JsonReporter, table};
@@ -48,6 +48,14 @@ impl Story {
                     events.on(&step.host, json!({ "event": "planned", "action": step.action }));
                 }
             }
+        }
+    }
+
+    /// Reports a plan after which the command has more to do.
+    pub(super) fn planned_part(&self, file: &ClusterFile, plan: &Plan) {
+        match self {
+            Self::Lines { .. } => render::print(&steps_and_notes(file, plan)),
+            Self::Events(_) => self.planned(file, plan),
         }
     }
 
