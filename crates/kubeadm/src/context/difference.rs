@@ -369,6 +369,10 @@ pub enum Difference {
     /// - kubewright: lets the proxy of the node run this release
     /// - why: otherwise the proxy would keep running the old program
     RenewsProxy,
+    /// - kubeadm: `upgrade node` ends with the output of its last phase
+    /// - kubewright: it ends with a line that reports success
+    /// - why: you see when you can continue with the next node
+    ReportsNodeUpgrade,
 
     // Reset
     /// - kubeadm: asks you for the container runtime if there are several

@@ -9,12 +9,12 @@ use std::io;
 
 use cluster::api::validate_mixed_arguments;
 use host::{Code, Diagnostic, ShellWord};
-use kubeadm::Difference;
 use kubeadm::actions::error::ChangeError;
 use kubeadm::context::event::{Warning, WarningPrefix};
 use kubeadm::upgrade::{
     Care, CommonRequest, Edits, Scope, Settled, Switches, UpgradeError, UpgradeReport, UpgradeRequest,
 };
+use kubeadm::{CalledAs, Difference};
 use lifecycle::endpoint::proxy;
 use serde_json::json;
 
@@ -25,6 +25,7 @@ use crate::cli::task::{Task, Upgrade};
 use crate::cli::{self, Edition, Flags, Parsed};
 
 const DRY_RUN: &str = "[upgrade/successful] Finished dryrunning successfully!\n";
+const NODE_DONE: &str = "\n[upgrade] SUCCESS! `upgrade node` has finished on this node.\n";
 /// What follows `upgrade apply`. Both commands are named, because the nodes of one cluster can differ.
 const NODE_STEPS: &str = "
 After `upgrade apply`, upgrade each node that has an older kubelet, one at a time: first this node, then the other
@@ -90,10 +91,19 @@ fn upgrade(command: &Command<'_>, scope: Scope, typed: &[&str]) -> Result<(), Fa
             );
             command.report(&text, json!({ "result": "done", "version": version }));
         }
-        UpgradeReport::Done => command.report("", json!({ "result": "done" })),
+        UpgradeReport::Done => {
+            let text = last_line(command.context.called_as, scope, request.phase.as_deref());
+            command.report(text, json!({ "result": "done" }));
+        }
         UpgradeReport::DryRun => command.report(DRY_RUN, json!({ "result": "dry-run" })),
     }
     Ok(())
+}
+
+/// The line that ends `upgrade node`. kubeadm prints none, and neither does a single phase.
+fn last_line(called_as: CalledAs, scope: Scope, phase: Option<&str>) -> &'static str {
+    let is_whole_node = scope == Scope::Node && phase.is_none();
+    if is_whole_node && called_as.does(Difference::ReportsNodeUpgrade) { NODE_DONE } else { "" }
 }
 
 fn download(command: &Command<'_>) -> Result<(), Failure> {
@@ -235,5 +245,17 @@ fn failure(error: &UpgradeError) -> Failure {
         UpgradeError::Preflight(e) => Failure::preflight("preflight", e),
         UpgradeError::Change { source: ChangeError::Preflight(e), .. } => Failure::preflight("preflight", e),
         other => Failure::of(other),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_kubewright_reports_the_success_of_upgrade_node() {
+        assert_eq!(last_line(CalledAs::Kubewright, Scope::Node, None), NODE_DONE);
+        assert_eq!(last_line(CalledAs::Kubewright, Scope::Node, Some("preflight")), "");
+        assert_eq!(last_line(CalledAs::Kubeadm, Scope::Node, None), "");
     }
 }
