@@ -309,6 +309,10 @@ pub enum Difference {
     /// - kubewright: `upgrade plan` and `upgrade apply` first check what would stop the upgrade or break afterwards
     /// - why: nothing has changed yet
     ChecksBeforeUpgrade,
+    /// - kubeadm: `upgrade plan VERSION` calls that version the latest of the cluster's series
+    /// - kubewright: it prints only the version
+    /// - why: the version may be neither the latest nor of that series
+    NamesPlannedVersion,
     /// - kubeadm: does not report which kubeadm release it acts as
     /// - kubewright: warns if the cluster goes to a version of another release
     /// - why: its defaults may not fit

@@ -249,7 +249,9 @@ impl Asking<'_> {
     }
 
     fn told(&self, what: String, label: Label) -> Label {
-        (self.tell)(UpgradeNotice::LatestVersion { what, version: label.text.clone() });
+        if self.named.is_none() || !self.context.does(Difference::NamesPlannedVersion) {
+            (self.tell)(UpgradeNotice::LatestVersion { what, version: label.text.clone() });
+        }
         label
     }
 

@@ -59,7 +59,12 @@ fn refusal(error: &UpgradeError) -> Failure {
     Failure { reference_text, ..failure(error) }
 }
 
-/// Lists the problems that block the upgrade, and explains the point of no return.
+/// Counts the problems that block the upgrade.
+fn blockers(target: &Target) -> usize {
+    target.gates.iter().filter(|finding| finding.severity == Severity::Error).count()
+}
+
+/// Lists the problems that block the upgrade, or else explains the point of no return.
 fn gates(target: &Target) -> String {
     let Target { version, from, gates } = target;
     let there = if from == version {
@@ -69,12 +74,14 @@ fn gates(target: &Target) -> String {
     } else {
         String::new()
     };
-    let is_in_the_way = |finding: &&Finding| finding.severity == Severity::Error;
-    let first = match gates.iter().filter(is_in_the_way).count() {
+    let first = match blockers(target) {
         0 => format!("\nNothing blocks the upgrade from {from} to {version}.\n"),
         count => format!("\nProblems that block the upgrade from {from} to {version}: {count}\n"),
     };
     let findings: String = gates.iter().map(own_voice::finding).collect();
+    if blockers(target) > 0 {
+        return format!("{there}{first}{findings}\nFix these problems, and run the command again.\n");
+    }
     format!(
         "{there}{first}{findings}\nNot tested: whether the new images can be pulled and start. `kubewright upgrade apply` tests \
          that before it changes anything.\n\nPoint of no return: once the control plane of a node is healthy in {version}, it cannot \
@@ -84,7 +91,8 @@ fn gates(target: &Target) -> String {
 }
 
 fn text(plan: &UpgradePlan, program: &str) -> String {
-    let mut text: String = plan.upgrades.iter().map(|it| upgrade(it, program)).collect();
+    let blocked = plan.target.as_ref().filter(|it| blockers(it) > 0).map(|it| it.version.as_str());
+    let mut text: String = plan.upgrades.iter().map(|it| upgrade(it, program, blocked)).collect();
     text.push_str(STATES);
     let mut rows = "API GROUP\tCURRENT VERSION\tPREFERRED VERSION\tMANUAL UPGRADE REQUIRED\n".to_owned();
     for ConfigState { group, current, preferred } in &plan.configurations {
@@ -94,7 +102,7 @@ fn text(plan: &UpgradePlan, program: &str) -> String {
     text + LINE
 }
 
-fn upgrade(upgrade: &PossibleUpgrade, program: &str) -> String {
+fn upgrade(upgrade: &PossibleUpgrade, program: &str, blocked_version: Option<&str>) -> String {
     let of = |name: &str| upgrade.components.iter().find(|step| step.name == name);
     let rows = |wanted: &dyn Fn(&ComponentStep) -> bool| {
         let steps = upgrade.components.iter().filter(|step| wanted(step));
@@ -104,15 +112,18 @@ fn upgrade(upgrade: &PossibleUpgrade, program: &str) -> String {
         table::align(&format!("{HEAD}{}", steps.map(row).collect::<String>()))
     };
     let target = of("kube-apiserver").map(|step| step.target.as_str()).unwrap_or_default();
+    let title =
+        if program == KUBEADM { format!("the latest {}", upgrade.description) } else { target.to_owned() };
     let mut text = format!(
         "Components that must be upgraded manually after you have upgraded the control plane with '{program} upgrade \
-         apply':\n{}\nUpgrade to the latest {}:\n\n{}\nYou can now apply the upgrade by executing the following \
-         command:\n\n\t{program} upgrade apply {target}{}\n\n",
+         apply':\n{}\nUpgrade to {title}:\n\n{}\n",
         rows(&|step| step.name == "kubelet"),
-        upgrade.description,
         rows(&|step| !matches!(step.name, "kubelet" | "kubeadm")),
-        unstable_flag(target),
     );
+    if blocked_version != Some(target) {
+        text.push_str("You can now apply the upgrade by executing the following command:\n\n");
+        text.push_str(&format!("\t{program} upgrade apply {target}{}\n\n", unstable_flag(target)));
+    }
     if let Some(program) = of(KUBEADM).filter(|step| step.current != step.target && program == KUBEADM) {
         text.push_str(&format!(
             "Note: Before you can perform this upgrade, you have to update kubeadm to {}.\n\n",
@@ -181,6 +192,9 @@ fn component(step: &ComponentStep) -> Document {
 
 #[cfg(test)]
 mod tests {
+    use host::Code;
+    use kubeadm::context::finding::CheckName;
+
     use super::*;
 
     #[test]
@@ -204,6 +218,8 @@ mod tests {
         // Only kubeadm has to be updated to its next release first.
         assert!(check(KUBEADM, KUBEWRIGHT).contains("you have to update kubeadm to v1.37.1"));
         assert!(!check(KUBEWRIGHT, KUBEADM).contains("update kubeadm"));
+        assert!(text(&plan, KUBEADM).contains("\nUpgrade to the latest stable version:\n"));
+        assert!(text(&plan, KUBEWRIGHT).contains("\nUpgrade to v1.37.1:\n"));
     }
 
     #[test]
@@ -212,5 +228,28 @@ mod tests {
         assert!(text.contains("Nothing blocks the upgrade from v1.36.3 to v1.37.0"), "{text}");
         assert!(text.contains("Not tested: whether the new images can be pulled and start"), "{text}");
         assert!(text.contains("kubewright upgrade node --drain --packages\n"), "{text}");
+    }
+
+    #[test]
+    fn a_blocked_plan_names_no_next_steps() {
+        let finding = Finding {
+            check: CheckName("Swap".into()),
+            code: Code("preflight.swap"),
+            severity: Severity::Error,
+            message: "swap is on".into(),
+            cause: None,
+            remedy: None,
+        };
+        let target = Target { version: "v1.37.3".into(), from: "v1.36.8".into(), gates: vec![finding] };
+        assert!(gates(&target).ends_with("\nFix these problems, and run the command again.\n"));
+        let step = ComponentStep {
+            name: "kube-apiserver",
+            node: String::new(),
+            current: target.from.clone(),
+            target: target.version.clone(),
+        };
+        let upgrades = vec![PossibleUpgrade { description: String::new(), components: vec![step] }];
+        let plan = UpgradePlan { upgrades, configurations: Vec::new(), target: Some(target) };
+        assert!(!text(&plan, KUBEWRIGHT).contains("upgrade apply v1.37.3"));
     }
 }
