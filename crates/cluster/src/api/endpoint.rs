@@ -11,6 +11,7 @@ use super::go_text::quote;
 use super::internal::ApiEndpoint;
 use super::ip::parse_ip;
 use super::warning::{Warning, WarningCode};
+use crate::ports::PROXY_PORT;
 
 /// The usual ports of API servers and their load balancers.
 const PORTS: [&str; 4] = ["443", "6443", "7443", "8443"];
@@ -77,8 +78,9 @@ pub fn control_plane_url(
     }
     let (host, port) = parse_host_port(shared)?;
     let warning = (!port.is_empty() && port != own_port).then(|| {
+        let is_proxy = loopback_port(shared) == Some(PROXY_PORT);
         Warning::new(
-            WarningCode::EndpointPort,
+            if is_proxy { WarningCode::ProxyPort } else { WarningCode::EndpointPort },
             "port specified in controlPlaneEndpoint overrides bindPort in the controlplane address",
         )
     });

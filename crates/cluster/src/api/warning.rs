@@ -57,6 +57,8 @@ pub enum WarningCode {
     SiteLocalSubnet,
     /// `controlPlaneEndpoint` and `bindPort` name different ports.
     EndpointPort,
+    /// The ports differ because `controlPlaneEndpoint` is Kubewright's proxy on each node.
+    ProxyPort,
     /// A feature gate that will be removed.
     DeprecatedFeatureGate,
     /// A version of the configuration API that later releases do not read.
@@ -132,7 +134,7 @@ impl WarningCode {
     pub fn prefix(self) -> WarningPrefix {
         match self {
             _ if self.is_about_ignored_document() => WarningPrefix::PhaseWarning("config"),
-            Self::EndpointPort => WarningPrefix::PhaseWarning("endpoint"),
+            Self::EndpointPort | Self::ProxyPort => WarningPrefix::PhaseWarning("endpoint"),
             Self::NoDefaultRoute | Self::CertificateValidity => WarningPrefix::Warning,
             Self::NoComponentConfig => WarningPrefix::CapitalizedWarning,
             _ => WarningPrefix::None,
@@ -167,7 +169,7 @@ impl WarningCode {
             Self::ResolverUnknown => "kubelet_unix.go:41",
             Self::CertificateValidity => "validation.go:79",
             Self::SiteLocalSubnet => "validation.go:462",
-            Self::EndpointPort => "endpoint.go:56",
+            Self::EndpointPort | Self::ProxyPort => "endpoint.go:56",
             Self::DeprecatedFeatureGate => "features.go:141",
             Self::DeprecatedVersion => "common.go:102",
             Self::OldFile => "kubewright:0",

@@ -219,6 +219,10 @@ pub enum Difference {
     /// - kubewright: `init` with an endpoint and `--upload-certs` stores a `shutdown-delay-duration`, unless you have set one
     /// - why: proxies must leave an API server before it stops
     DelaysShutdown,
+    /// - kubeadm: warns if the port of the control-plane endpoint is not `bindPort`
+    /// - kubewright: does not warn if the endpoint is its proxy, `127.0.0.1:7443`
+    /// - why: the proxy and the API server cannot share a port
+    AcceptsProxyPort,
 
     // Trust in a cluster that a node joins
     /// - kubeadm: trusts all CAs of the cluster if one of them is pinned

@@ -132,14 +132,20 @@ impl Context<'_> {
         fetch_at_most(url, size, limit, &|host, port| self.proxy_for(host, port)).await
     }
 
+    /// Whether a warning of kubeadm is reported under the name that was called.
+    pub(crate) fn shows(&self, warning: &Warning) -> bool {
+        match warning.code {
+            WarningCode::NoComponentConfig => !self.does(Difference::AcceptsNoKubeProxy),
+            WarningCode::ProxyPort => !self.does(Difference::AcceptsProxyPort),
+            _ => true,
+        }
+    }
+
     /// Reports warnings, in order.
     pub(crate) fn warn(&self, warnings: impl IntoIterator<Item = Warning>) {
-        let is_ordinary = |warning: &Warning| {
-            warning.code == WarningCode::NoComponentConfig && self.does(Difference::AcceptsNoKubeProxy)
-        };
         warnings
             .into_iter()
-            .filter(|warning| !is_ordinary(warning))
+            .filter(|warning| self.shows(warning))
             .for_each(|warning| self.tell(warning.into()));
     }
 
@@ -151,5 +157,29 @@ impl Context<'_> {
     /// Reports a line of progress. `line` has no trailing newline.
     pub fn say(&self, line: impl Into<String>) {
         self.tell(Notice::Line(line.into()).into());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::api::endpoint::control_plane_url;
+    use cluster::api::internal::ApiEndpoint;
+
+    use super::*;
+    use crate::testbed::Testbed;
+    use crate::testbed::fake_host::FakeHost;
+
+    #[test]
+    fn only_kubeadm_warns_about_the_port_of_the_proxy() {
+        let count = |called_as: CalledAs, endpoint: &str| {
+            let local = ApiEndpoint { bind_port: 6443, ..ApiEndpoint::default() };
+            let mut testbed = Testbed::new(FakeHost::ready());
+            testbed.called_as = called_as;
+            testbed.run(async |context| context.warn(control_plane_url(endpoint, &local).unwrap().1));
+            testbed.warnings().len()
+        };
+        assert_eq!(count(CalledAs::Kubewright, "127.0.0.1:7443"), 0);
+        assert_eq!(count(CalledAs::Kubewright, "api.example:7443"), 1);
+        assert_eq!(count(CalledAs::Kubeadm, "127.0.0.1:7443"), 1);
     }
 }

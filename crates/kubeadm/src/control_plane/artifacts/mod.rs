@@ -290,7 +290,8 @@ impl Renderer<'_> {
         let patches = self.patches(KUBE_PROXY);
         let kube_proxy = kube_proxy::addon(cluster, local, &self.host.proxy_environment, Some(&patches));
         let kube_proxy = kube_proxy.map_err(in_phase(KUBE_PROXY))?;
-        self.told.add(KUBE_PROXY, kube_proxy.warnings);
+        let context = self.context;
+        self.told.add(KUBE_PROXY, kube_proxy.warnings.into_iter().filter(|warning| context.shows(warning)));
         let mut kube_proxy_objects = plain(kube_proxy.objects, "error applying the kube-proxy addon");
         // kubeadm patches the DaemonSet after it has created the ConfigMap, so report the patches then.
         if let Some(made) = kube_proxy_objects.iter_mut().find(|made| made.object.kind() == "DaemonSet") {
@@ -304,7 +305,7 @@ impl Renderer<'_> {
         let mut servers = Vec::new();
         for spec in &KUBECONFIG_FILES {
             let (server, warning) = spec.server(&self.config.cluster, &self.config.local_api_endpoint)?;
-            if let Some(warning) = warning {
+            if let Some(warning) = warning.filter(|warning| self.context.shows(warning)) {
                 let phases: &[&'static str] = match spec.name {
                     // As in kubeadm, each of these phases warns about the endpoint, even if its file does not use it.
                     "admin" => &ENDPOINT_PHASES,
