@@ -26,13 +26,17 @@ pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Pa
     let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
     machine.copy_in(program, "/usr/local/bin/kubewright", 0o755)?;
     serve(machine, sites, "")?;
-    step(progress, machine, PREPARE, &format!("SSL_CERT_FILE=/root/sites/ca.pem {PREPARE} {MIRROR}"))?;
+    let prepare = format!("SSL_CERT_FILE=/root/sites/ca.pem {PREPARE} {MIRROR}");
+    step(progress, machine, PREPARE, &prepare)?;
     flannel.iter().try_for_each(|image| import_images(machine, &image.archive))?;
     // The configuration has only what a machine needs that shares this host's kernel.
     let config = init_config(lab, machine, &set.version)?.replace("podSubnet:", "# podSubnet:");
     machine.write_file(PATH, config.as_bytes(), 0o600)?;
     step(progress, machine, INIT, &format!("{INIT} --config {PATH}"))?;
-    step(progress, machine, "the node and all Pods are Ready", READY).map(drop)
+    step(progress, machine, "the node and all Pods are Ready", READY)?;
+    let again = format!("echo >>/usr/local/bin/ctr && {prepare} | grep 'already prepared'");
+    step(progress, machine, "a second run accepts a containerd that differs from the download", &again)
+        .map(drop)
 }
 
 /// Starts the publisher with these further arguments on the machine, which has no other way to it.

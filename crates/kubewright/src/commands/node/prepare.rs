@@ -29,6 +29,8 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let programs = programs(flags.string(names::BIN_DIR))?;
     let request = PrepareRequest {
         source: source(command)?,
+        // A download has the newest containerd, so the same command line may bring another one tomorrow.
+        keeps_runtime: given(names::BUNDLE).is_none(),
         programs,
         pod_range: given(names::POD_RANGE),
         has_ipv6: flags.bool(names::IPV6),

@@ -64,6 +64,8 @@ pub(super) fn written_files(context: Context<'_>) -> impl Fn(&Path) -> bool + us
 pub struct PrepareRequest {
     /// Where programs come from.
     pub source: Source,
+    /// A node keeps its container runtime if the source has another release. Otherwise that source is refused.
+    pub keeps_runtime: bool,
     /// The directory for programs. The default is `/usr`, or `/opt/bin` if `/usr` is read-only or there is no package
     /// manager.
     pub programs: Option<PathBuf>,
@@ -132,7 +134,12 @@ async fn carry_out(
     let mut facts = Facts::observe(host, has_ipv6)?;
     facts.has_registries |= request.registries.is_some();
     facts.containerd = runtime::containerd_release(&facts).await;
-    let asked = Asked { pod_range, has_ipv6, chosen: choose(context, request)? };
+    let asked = Asked {
+        pod_range,
+        has_ipv6,
+        keeps_runtime: request.keeps_runtime,
+        chosen: choose(context, request)?,
+    };
     let steps = plan::plan(host, &supply, &facts, earlier.as_ref(), &asked).await?;
     let images = supply.images(host, &facts).await;
     if let (Some(endpoint), Supply::Bundle(_)) = (facts.other_runtime(), &supply)

@@ -20,6 +20,8 @@ const MODULES_FILE: &str = "/etc/modules-load.d/kubernetes.conf";
 pub(super) struct Asked<'a> {
     pub pod_range: Option<&'a str>,
     pub has_ipv6: bool,
+    /// A node keeps its container runtime if the source has another release.
+    pub keeps_runtime: bool,
     /// The steps for the opt-in changes.
     pub chosen: Vec<Step>,
 }
@@ -32,8 +34,11 @@ pub(super) async fn plan(
     earlier: Option<&Earlier>,
     asked: &Asked<'_>,
 ) -> Result<Vec<Step>, PrepareError> {
-    let Asked { pod_range, has_ipv6, ref chosen } = *asked;
+    let Asked { pod_range, has_ipv6, keeps_runtime, ref chosen } = *asked;
     let mut steps = supply.programs(host, facts, earlier)?;
+    if keeps_runtime && facts.is_in_use {
+        steps.retain(|step| !replaces_runtime(host, step));
+    }
     steps.extend(choices::labels(host, &steps)?);
     steps.extend(chosen.iter().cloned());
     let awaits_restart = earlier.is_some_and(Earlier::awaits_restart);
@@ -69,6 +74,12 @@ pub(super) async fn plan(
         None => {}
     }
     Ok(steps)
+}
+
+/// Whether a step overwrites a file of the container runtime with that of a bundle.
+fn replaces_runtime(host: &dyn Observe, step: &Step) -> bool {
+    let Step::Write { path, content: Content::Bundled(file), .. } = step else { return false };
+    file.package.is_of_runtime(&file.entry) && host.exists(path)
 }
 
 fn lines(lines: impl Iterator<Item = String>) -> Vec<u8> {
@@ -123,7 +134,8 @@ mod tests {
                 let supply = Supply::open(context, &Source::Packages(repository), Layout::default()).await?;
                 let facts = Facts::observe(context.host, false)?;
                 let earlier: Earlier = serde_json::from_str(notes).unwrap();
-                let asked = Asked { pod_range: None, has_ipv6: false, chosen: Vec::new() };
+                let asked =
+                    Asked { pod_range: None, has_ipv6: false, keeps_runtime: false, chosen: Vec::new() };
                 plan(context.host, &supply, &facts, Some(&earlier), &asked).await
             });
             let is_restarted = steps.unwrap().iter().any(|step| matches!(step, Step::StartRuntime(_)));
