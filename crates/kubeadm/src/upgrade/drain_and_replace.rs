@@ -280,7 +280,7 @@ async fn imports(context: Context<'_>, package: &Arc<Package>, cri_socket: &str)
     let mut changes = Vec::new();
     for entry in package.images() {
         if let Ok(runtime) = &runtime
-            && package.is_imported(context.host, runtime, entry).await
+            && package.is_imported(context.host, runtime, entry).await == Some(true)
         {
             continue;
         }

@@ -328,16 +328,16 @@ impl Package {
         self.verified.manifest.files.iter().filter(|entry| entry.path.starts_with(IMAGES))
     }
 
-    /// Whether the runtime has each image of an archive already, with the same content. If that is unknown, it has not.
-    pub(crate) async fn is_imported(&self, host: &dyn Observe, runtime: &Runtime, archive: &Entry) -> bool {
-        let Some(images) = self.images_in(host, archive) else { return false };
-        for image in images {
+    /// Whether the runtime has each image of an archive already, with the same content. `None` if the archive does not
+    /// begin with a table of its images.
+    pub async fn is_imported(&self, host: &dyn Observe, runtime: &Runtime, archive: &Entry) -> Option<bool> {
+        for image in self.images_in(host, archive)? {
             let id = runtime.image_id(&image.reference).await.ok().flatten();
             if id.is_none_or(|id| id.trim_start_matches("sha256:") != image.id) {
-                return false;
+                return Some(false);
             }
         }
-        true
+        Some(true)
     }
 
     /// The images of an archive, if its first bytes name them.

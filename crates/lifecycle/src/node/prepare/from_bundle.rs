@@ -73,7 +73,7 @@ pub(super) async fn images(host: &dyn Observe, package: &Arc<Package>, facts: &F
     let Some(runtime) = runtime::image_taker(host, facts).await else { return archives };
     let package = Arc::new(Package::clone(package).with_runtime(runtime));
     for entry in package.images() {
-        if facts.runtimes.is_empty() || !has_image(entry, facts).await {
+        if facts.runtimes.is_empty() || !has_images(host, &package, entry, facts).await {
             archives.push(Bundled { package: package.clone(), entry: entry.clone() });
         }
     }
@@ -112,12 +112,14 @@ fn write(
     Ok(Some(Step::Write { path, mode: entry.mode, content }))
 }
 
-async fn has_image(entry: &Entry, facts: &Facts) -> bool {
-    let Some(image) = entry.image() else { return false };
+/// Whether the runtime has the images of an archive. An archive without a table of them is judged by its name.
+async fn has_images(host: &dyn Observe, package: &Package, archive: &Entry, facts: &Facts) -> bool {
     let endpoint = facts.other_runtime().unwrap_or(cri::endpoint::CONTAINERD);
-    match Runtime::connect(endpoint, Limits::default()).await {
-        Ok(runtime) => runtime.has_image(&image).await.unwrap_or(false),
-        Err(_) => false,
+    let Ok(runtime) = Runtime::connect(endpoint, Limits::default()).await else { return false };
+    match (package.is_imported(host, &runtime, archive).await, archive.image()) {
+        (Some(is_imported), _) => is_imported,
+        (None, Some(name)) => runtime.has_image(&name).await.unwrap_or(false),
+        (None, None) => false,
     }
 }
 
