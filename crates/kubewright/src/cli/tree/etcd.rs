@@ -217,7 +217,7 @@ const RESTORE: Command = Command::run(
         Flag::text("apiserver-advertise-address", "", "On a machine without a control plane: the address that it is going to have. Default: as 'init' chooses."),
         Flag::switch(
             "force",
-            "Restore even if etcd is working (all newer data is lost), or if the snapshot has a different CA.",
+            "Restore even if etcd is working with other members (all newer data is lost), or if the snapshot has a different CA.",
         ),
         YES,
     ], EVENT_OUTPUT],
