@@ -43,6 +43,7 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+use crate::etcd_members;
 use crate::invitation::Invitations;
 pub use crate::question::Question;
 
@@ -150,6 +151,9 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         Question::Situation => serde_json::to_value(Summary::from(&Situation::observe(context).await)),
         Question::RenewUnits => serde_json::to_value(unit::renew(context.host).map_err(|e| refuse(&e))?),
         Question::Nodes => serde_json::to_value(known_nodes(context).await.map_err(|e| refuse(&e))?),
+        Question::EtcdMembers => {
+            serde_json::to_value(etcd_members::observe(context).await.map_err(|e| refuse(&e))?)
+        }
         Question::Kubeconfig => serde_json::to_value(kubeconfig_for_others(context).map_err(|e| refuse(&e))?),
         Question::Lock { holder } => {
             let turn = lock_host(context, &holder).await.map_err(|e| refuse(&e))?;

@@ -12,6 +12,7 @@ pub mod document;
 pub mod draft;
 pub mod drift;
 pub mod error;
+pub mod etcd_members;
 mod features;
 pub mod file;
 pub mod hosts;

@@ -6,6 +6,7 @@ mod features;
 mod lost_members;
 mod manifests;
 mod overwritten;
+mod remnant;
 mod runtime;
 mod teardown;
 mod versions;
@@ -26,6 +27,7 @@ use sha2::{Digest, Sha256};
 
 use crate::FleetError;
 use crate::drift::{Difference, Kind};
+use crate::etcd_members::EtcdMembers;
 use crate::file::{ClusterFile, HostSpec, Role};
 use crate::manifests::ManifestChanges;
 pub use crate::step::{Action, Step};
@@ -35,6 +37,7 @@ pub use changes::Note;
 pub(crate) use changes::{NEXT_ENDPOINT, remembered_of};
 use kubeadm::situation::Summary;
 pub use overwritten::is_lost_with_upgrades;
+pub use remnant::Remnant;
 pub use runtime::runtime_warnings;
 pub use teardown::teardown;
 pub(crate) use teardown::{authority, is_of_cluster, only_own_nodes};
@@ -55,6 +58,8 @@ pub struct FleetState {
     pub silent: BTreeSet<String>,
     /// The nodes of the cluster. Empty if there is no cluster yet.
     pub nodes: Vec<KnownNode>,
+    /// The etcd members, if an absent host may have left one behind.
+    pub etcd_members: EtcdMembers,
     /// What others have changed on the hosts since their baselines were recorded.
     pub edits: Vec<Edited>,
     /// How the settings that all nodes share differ from the file.
@@ -259,6 +264,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         let mut say = |message| {
             faults.push(Fault { place: Some(host.name.clone()), message, suggestion: None });
         };
+        notes.extend(Remnant::of(file, seen, host).and_then(|remnant| remnant.note(host)));
         let Some((found, now)) = seen.hosts.get(&host.name) else {
             match view.gone(host) {
                 Ok(action) => steps.extend(action.map(|action| Step::new(&host.name, action))),

@@ -34,6 +34,8 @@ pub enum Question {
     RenewUnits,
     /// Lists the nodes of the host's cluster, as [`lifecycle::node::KnownNode`]s.
     Nodes,
+    /// Lists the etcd members, as [`crate::etcd_members::KnownMember`]s. The answer is `None` if the host has no member.
+    EtcdMembers,
     /// Returns the administrator's kubeconfig in a form that works on other machines.
     Kubeconfig,
     /// Takes the host lock. If another run holds it, the answer names that run.
@@ -265,6 +267,7 @@ impl fmt::Display for Question {
             Self::RenewUnits => "updating the binary that timers run",
             Self::Kubeconfig => "reading the administrator's kubeconfig",
             Self::Nodes => "listing the nodes of its cluster",
+            Self::EtcdMembers => "listing the etcd members",
             Self::Lock { .. } => "locking the host",
             Self::Reserve { .. } | Self::Release => "locking its cluster",
             Self::Confirm => "keeping the lock",

@@ -25,6 +25,7 @@ impl Fleet<'_> {
     ) -> Result<FleetState, FleetError> {
         let mut seen = FleetState {
             nodes: self.nodes(&hosts)?,
+            etcd_members: self.etcd_members(&hosts),
             edits: self.edits(&hosts)?,
             prepared: self.ask_prepared(&hosts)?,
             hosts,

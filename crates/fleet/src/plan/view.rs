@@ -10,7 +10,7 @@ use lifecycle::node::facts::HostFacts;
 use lifecycle::node::{KnownNode, shared_settings};
 
 use super::versions::{Versions, is_far, reports_older, versions};
-use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Note, Step, authority, member};
+use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Note, Remnant, Step, authority, member};
 use crate::drift::{self, differences};
 use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
@@ -63,8 +63,11 @@ impl<'a> View<'a> {
                 // left long ago, and what runs there now may be needed.
                 let is_begun =
                     |node: &KnownNode| !found.serves_others && (node.is_cordoned_by_us || node.is_ready);
-                let action = |node| if is_begun(node) { Action::FinishRemoval } else { Action::Forget };
-                Ok(self.named(host).filter(|node| node.is_on(found)).map(action).into_iter().collect())
+                Ok(match Remnant::of(self.file, self.seen, host) {
+                    Some(Remnant::Node(node)) if is_begun(node) => vec![Action::FinishRemoval],
+                    Some(Remnant::Node(_) | Remnant::LostMember) => vec![Action::Forget],
+                    Some(Remnant::DoubtfulMember(_) | Remnant::Unknown(_)) | None => Vec::new(),
+                })
             }
             // A reset cannot be undone, so only nodes of this cluster are reset.
             (Some(_), State::Absent) if !self.is_ours(found) => Err(self.foreign_node(found)),
@@ -230,13 +233,13 @@ impl<'a> View<'a> {
 
     /// Returns the action for a host that is marked `absent` and is unreachable.
     pub(super) fn gone(&self, host: &HostSpec) -> Result<Option<Action>, String> {
-        match self.named(host).filter(|_| self.seen.silent.contains(&host.name)) {
-            None => Ok(None),
-            Some(node) if node.is_ready => {
+        match Remnant::of(self.file, self.seen, host).filter(|_| self.seen.silent.contains(&host.name)) {
+            Some(Remnant::Node(node)) if node.is_ready => {
                 Err("it cannot be reached, but its kubelet reports to the cluster; make `ssh` work first"
                     .into())
             }
-            Some(_) => Ok(Some(Action::Forget)),
+            Some(Remnant::Node(_) | Remnant::LostMember) => Ok(Some(Action::Forget)),
+            Some(Remnant::DoubtfulMember(_) | Remnant::Unknown(_)) | None => Ok(None),
         }
     }
 

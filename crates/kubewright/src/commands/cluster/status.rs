@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use fleet::file::{ClusterFile, HostSpec, Role, State};
 use fleet::hosts::Arrival;
+use fleet::plan::{FleetState, Remnant};
 use host::Code;
 use lifecycle::node::KnownNode;
 
@@ -14,12 +15,13 @@ use crate::render::document::Document;
 use crate::render::{self, table};
 
 const FOREIGN: &str = "a node of another cluster";
+const UNREACHABLE: &str = "cannot be reached";
 const UNCONFIRMED: &str = "a node; the cluster does not respond";
 
 /// The state of one host.
 struct Row<'a> {
     host: &'a HostSpec,
-    /// Whether the host matches the file: a ready node if it is present, and no node if it is absent.
+    /// Whether the host matches the file: a ready node if it is present, and no Node or etcd member if it is absent.
     is_well: bool,
     state: String,
     /// The version of the kubelet.
@@ -36,9 +38,14 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         Ok(nodes) => (nodes, None),
         Err(e) => (Vec::new(), Some(Failure::of(&e).reference_text)),
     };
-    let nodes: BTreeMap<&str, &KnownNode> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
+    let mut seen = FleetState { hosts: arrival.hosts.clone(), nodes, ..FleetState::default() };
+    if silence.is_none() {
+        seen.etcd_members = arrival.fleet.etcd_members(&seen.hosts);
+    }
+    let nodes: BTreeMap<&str, &KnownNode> =
+        seen.nodes.iter().map(|node| (node.name.as_str(), node)).collect();
     let rows: Vec<Row<'_>> =
-        file.hosts.iter().map(|host| row(host, &arrival, &nodes, silence.is_some())).collect();
+        file.hosts.iter().map(|host| row(host, &file, &seen, &nodes, silence.is_some())).collect();
     if let Some(page) = page {
         page.write(command, &statuses(&arrival, &rows))?;
     }
@@ -79,17 +86,18 @@ fn statuses(arrival: &Arrival<'_>, rows: &[Row<'_>]) -> Vec<HostStatus> {
 
 fn row<'a>(
     host: &'a HostSpec,
-    arrival: &Arrival<'_>,
+    file: &ClusterFile,
+    seen: &FleetState,
     nodes: &BTreeMap<&str, &KnownNode>,
     is_silent: bool,
 ) -> Row<'a> {
     let node = nodes.get(host.name.as_str());
-    let facts = arrival.hosts.get(&host.name).map(|(facts, _)| facts);
-    let (is_well, state) = match (facts.map(|facts| facts.node.is_some()), node) {
+    let facts = seen.hosts.get(&host.name).map(|(facts, _)| facts);
+    let without_remnant = match (facts.map(|facts| facts.node.is_some()), node) {
         // Without any node in the list, the cluster has not been asked.
         (None, None) if host.state == State::Absent && !nodes.is_empty() => (true, "removed"),
-        (None, _) => (false, "cannot be reached"),
-        (Some(false), _) => (host.state == State::Absent, "no node"),
+        (None, _) => (false, UNREACHABLE),
+        (Some(false), _) => (host.state == State::Absent && !is_silent, "no node"),
         (Some(true), None) if is_silent => (false, UNCONFIRMED),
         (Some(true), None) => (false, FOREIGN),
         (Some(true), Some(node)) => match (node.is_ready, node.is_cordoned) {
@@ -97,6 +105,13 @@ fn row<'a>(
             (true, true) => (host.state == State::Present, "ready, cordoned"),
             (false, _) => (false, "not ready"),
         },
+    };
+    let (is_well, state) = match Remnant::of(file, seen, host) {
+        None => without_remnant,
+        Some(Remnant::Node(_)) if facts.is_none() => (false, UNREACHABLE),
+        Some(Remnant::Node(_)) => (false, "its Node remains"),
+        Some(Remnant::LostMember | Remnant::DoubtfulMember(_)) => (false, "its etcd member remains"),
+        Some(Remnant::Unknown(_)) => (false, "its etcd member may remain"),
     };
     let version = node.map(|node| node.version.clone()).or_else(|| facts?.kubelet.clone());
     Row { host, is_well, state: state.into(), version: version.unwrap_or_default() }
