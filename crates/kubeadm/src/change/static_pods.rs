@@ -63,12 +63,17 @@ impl StaticPods {
         Ok((!components.is_empty()).then(|| Outage::of(&components).with_overrides(EtcdOverrides::default())))
     }
 
+    /// The desired and the current tag, if the component is an etcd that is newer than its `new` manifest.
+    fn newer_etcd(&self, host: &dyn Observe, component: &str, new: &str) -> Option<(String, String)> {
+        let path = (component == Component::Etcd.name()).then(|| self.site.manifest(component))?;
+        older_than(new.as_bytes(), &host.read(&path).ok()??)
+    }
+
     /// What a dry run shows.
     pub(super) fn would_write(&self, host: &dyn Observe) -> Vec<Notice> {
         let file = |(component, content): &(&str, String)| {
             let path = self.site.manifest(component);
-            let current = host.read(&path).ok().flatten().filter(|_| *component == Component::Etcd.name());
-            match current.and_then(|current| older_than(content.as_bytes(), &current)) {
+            match self.newer_etcd(host, component, content) {
                 Some((desired, current)) => UpgradeNotice::EtcdStays { desired, current }.into(),
                 None => Notice::WouldWriteFile { path, content: content.clone() },
             }
@@ -100,8 +105,10 @@ pub(super) async fn perform(
     api: &mut ApiAccess,
 ) -> Result<(), ChangeError> {
     let replacements = replacements(context, wanted)?;
-    for (component, _) in &wanted.manifests {
-        if !replacements.iter().any(|replacement| replacement.component == *component) {
+    for (component, new) in &wanted.manifests {
+        let is_skipped = context.does(Difference::ChecksBeforeUpgrade)
+            && wanted.newer_etcd(context.host, component, new).is_some();
+        if !is_skipped && !replacements.iter().any(|replacement| replacement.component == *component) {
             context.tell(Notice::from(UpgradeNotice::ComponentUnchanged(component)).into());
         }
     }

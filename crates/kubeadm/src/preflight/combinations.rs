@@ -1,7 +1,8 @@
 //! Arguments of a component that need or exclude each other. The component then ignores an argument, or does not start.
 //!
 //! The rules follow the options in `k8s.io/apiserver/pkg/server/options`, `pkg/kubeapiserver/options`, the `app` folders of
-//! the controller manager and the scheduler, and etcd's `etcdserver`. They yield warnings, because manifests can be edited.
+//! the controller manager and the scheduler, and etcd's `etcdserver`. In a configuration they yield only warnings, because
+//! manifests can be edited.
 
 use std::fmt;
 
@@ -12,6 +13,7 @@ use super::check::Check;
 use super::extra::Extra;
 use super::patch_contents::PatchDirectory;
 use crate::context::finding::Problem;
+use crate::observed::manifest::Manifest;
 
 use Relation::{Excludes, Needs};
 
@@ -94,6 +96,24 @@ pub fn find(component: &str, arguments: &[Arg]) -> Vec<BadCombination> {
     RULES.iter().filter(|(owner, ..)| *owner == component).filter_map(broken).collect()
 }
 
+/// Checks the arguments in a manifest.
+pub(crate) fn of_manifest(manifest: &Manifest) -> Vec<BadCombination> {
+    let argument =
+        |(name, value): (&str, &str)| Arg { name: name.into(), value: value.into(), merge_method: None };
+    let arguments: Vec<Arg> = manifest.arguments().into_iter().map(argument).collect();
+    let field = COMPONENTS.into_iter().find(|field| component_of(field) == manifest.component());
+    field.map(|field| find(field, &arguments)).unwrap_or_default()
+}
+
+fn component_of(field: &str) -> Component {
+    match field {
+        API_SERVER => Component::KubeApiServer,
+        CONTROLLER_MANAGER => Component::KubeControllerManager,
+        SCHEDULER => Component::KubeScheduler,
+        _ => Component::Etcd,
+    }
+}
+
 /// The first argument that fits a pattern, as messages name it. An empty value turns an argument off.
 fn matching(pattern: &str, arguments: &[Arg]) -> Option<String> {
     arguments.iter().filter(|argument| !argument.value.is_empty()).find_map(|argument| {
@@ -142,15 +162,14 @@ impl fmt::Display for BadCombination {
 impl BadCombination {
     /// Whether the component gets an argument that it needs in another way, such as by a patch.
     pub fn is_resolved_by(&self, is_set_elsewhere: impl Fn(Component, &str) -> bool) -> bool {
-        let component = match self.component {
-            API_SERVER => Component::KubeApiServer,
-            CONTROLLER_MANAGER => Component::KubeControllerManager,
-            SCHEDULER => Component::KubeScheduler,
-            _ => Component::Etcd,
-        };
+        let component = component_of(self.component);
         let is_set =
             |pattern: &&str| is_set_elsewhere(component, pattern.split('=').next().unwrap_or_default());
         matches!(self.relation, Needs(others) if others.iter().any(is_set))
+    }
+
+    pub(crate) fn prevents_start(&self) -> bool {
+        self.consequence == NO_START
     }
 
     /// What the user can do about it.

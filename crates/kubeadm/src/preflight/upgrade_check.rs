@@ -25,6 +25,7 @@ pub(crate) enum UpgradeCheck {
     SubordinateIds,
     ManifestCopies,
     ManifestEdits,
+    HostPaths,
     LossOfData,
     LossOfKeys,
     LossOfIdentities,
@@ -56,6 +57,7 @@ kinds! {
         RemovedKubeletFlags: "RemovedKubeletFlags", Code("upgrade.kubelet-flags");
         SubordinateIds: "SubordinateIDs", Code("upgrade.subordinate-ids");
         ManifestCopies: "ManifestCopies", Code("upgrade.manifest-copies");
+        HostPaths: "HostPaths", Code("upgrade.host-paths");
         LossOfData: "LossOfData", Code("upgrade.loss-of-data");
         LossOfKeys: "LossOfKeys", Code("upgrade.loss-of-keys");
         LossOfIdentities: "LossOfIdentities", Code("upgrade.loss-of-identities");

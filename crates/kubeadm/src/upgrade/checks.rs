@@ -34,7 +34,10 @@ impl Upgrade<'_> {
         if request.scope == Scope::Node {
             let mut findings = Vec::new();
             if context.does(Difference::ChecksBeforeUpgrade) {
-                findings.extend(self.inherit(request.edits).await?.findings);
+                let inherited = self.inherit(request.edits).await?;
+                findings.extend(inherited.findings);
+                findings.extend(gates::manifests::check(context.host, &inherited.changes));
+                findings.extend(gates::etcd::check_new_tag(*context, &inherited.changes).await);
                 findings.extend(gates::this_host::check(context.host, config));
                 findings.extend(gates::this_host::check_waiting_kubelet(*context, client, config).await);
                 if self.selection.includes("control-plane") {
@@ -74,7 +77,9 @@ impl Upgrade<'_> {
         let to = config.cluster.kubernetes_version.parse()?;
         let scene = Scene { context: *context, client, config, versions, from, to, etcd: settings.etcd };
         let mut findings = gates::look(&scene).await;
-        findings.extend(self.inherit(edits).await?.findings);
+        let inherited = self.inherit(edits).await?;
+        findings.extend(inherited.findings);
+        findings.extend(gates::manifests::check(context.host, &inherited.changes));
         Ok(health::report_findings(*context, findings, &settings.ignored)?)
     }
 

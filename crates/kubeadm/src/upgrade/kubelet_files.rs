@@ -80,7 +80,7 @@ impl KubeletFiles {
     }
 }
 
-/// The warning for an upgrade without patches, if the `new` configuration overwrites settings of this kubelet. They may come
+/// The warning for an upgrade, if the `new` configuration overwrites settings of this kubelet. They may come
 /// from patches, from manual edits, or from an earlier configuration of the cluster. Values can be secret, and are left out.
 pub(super) fn check_overwritten(host: &dyn Observe, new: &str) -> Result<Option<String>, HostError> {
     let Some(old) = host.read(Path::new(KUBELET_CONFIG))? else { return Ok(None) };
@@ -90,8 +90,8 @@ pub(super) fn check_overwritten(host: &dyn Observe, new: &str) -> Result<Option<
     };
     Ok((!settings.is_empty()).then(|| {
         format!(
-            "the cluster's KubeletConfiguration overwrites {settings} in {KUBELET_CONFIG}; the old file is saved below \
-             {TEMP_DIR}. If this node needs its patches, run: kubewright upgrade node --patches DIRECTORY"
+            "the new KubeletConfiguration overwrites {settings} in {KUBELET_CONFIG}; the old file is saved below \
+             {TEMP_DIR}. If this node needs the old values, keep them in a patch, and run: kubewright upgrade node --patches DIRECTORY"
         )
     }))
 }

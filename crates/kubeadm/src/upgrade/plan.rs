@@ -188,7 +188,9 @@ async fn gates(
     let mut gates = gates::look(&scene).await;
     let old = edits::present(context, |component| etcd || component != Component::Etcd)?;
     let succession = Succession { context, old, config: &config, former: former.as_ref() };
-    gates.extend(succession.inherit(Edits::Stop).await?.findings);
+    let inherited = succession.inherit(Edits::Stop).await?;
+    gates.extend(inherited.findings);
+    gates.extend(gates::manifests::check(context.host, &inherited.changes));
     let mut report = Report { findings: gates, verification: None };
     report.ignore(&IgnoredChecks::new(&config.node_registration.ignore_preflight_errors));
     Ok(Target { version, from: format!("v{from}"), gates: report.findings })

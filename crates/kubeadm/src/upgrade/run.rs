@@ -178,9 +178,7 @@ impl<'a> Upgrade<'a> {
         if let Err(foreign) = KubeletService::observe(context.host).require_config() {
             let warning = format!("{foreign}, so the cluster's KubeletConfiguration has no effect on it");
             context.tell(Warning::new(warning).into());
-        } else if self.config.patches_directory.is_none()
-            && let Some(warning) = check_overwritten(context.host, new)?
-        {
+        } else if let Some(warning) = check_overwritten(context.host, new)? {
             context.tell(Warning::new(warning).into());
         }
         Ok(())

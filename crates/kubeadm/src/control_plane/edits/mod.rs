@@ -4,6 +4,7 @@ mod sorting;
 
 use std::path::Path;
 
+use cluster::api::image_reference;
 use cluster::api::internal::{ClusterConfiguration, Etcd, InitConfiguration};
 use cluster::artifacts::static_pod::{Component, Edit, EtcdUser, merge_edits};
 use host::HostError;
@@ -54,6 +55,16 @@ pub(crate) struct Inherited {
     pub findings: Vec<Finding>,
     /// What the node has to remember once the new manifests are in place.
     pub notes: ManifestNotes,
+    /// The manifests that differ from the old ones.
+    pub changes: Vec<ManifestChange>,
+}
+
+/// A manifest on the node, and its successor with all that it inherits.
+pub(crate) struct ManifestChange {
+    pub old: Manifest,
+    pub new: Manifest,
+    /// Whether the old image seems to come from a manual edit or a forgotten patch, which the user has not chosen to drop.
+    pub has_own_image: bool,
 }
 
 impl Inherited {
@@ -169,6 +180,18 @@ impl Succession<'_> {
                 );
                 inherited.findings.push(warning(UpgradeCheck::ManifestEdits, message));
             }
+            if merged.pod() != old.pod() {
+                let has_image = |all: &[Manifest]| {
+                    of(all, component).is_some_and(|it| chosen_image(it) == chosen_image(old))
+                };
+                let has_own_image =
+                    sorts && noted.is_none() && !has_image(&configured) && !has_image(&former);
+                inherited.changes.push(ManifestChange {
+                    old: old.clone(),
+                    new: merged.clone(),
+                    has_own_image,
+                });
+            }
             let mut kept = Vec::new();
             merge_edits(new.pod(), merged.pod(), new.pod(), |edit| {
                 kept.push(edit);
@@ -276,6 +299,15 @@ fn describe(edit: &Edit, new: Option<&Value>) -> String {
 
 fn warning(check: UpgradeCheck, message: String) -> Finding {
     Finding { severity: Severity::Warning, ..check.kind().finding(message) }
+}
+
+/// The part of an image that shows a user's choice. The tag of etcd also varies between patch releases of kubeadm.
+fn chosen_image(manifest: &Manifest) -> Option<&str> {
+    let image = manifest.image()?;
+    match manifest.component() {
+        Component::Etcd => Some(image.strip_suffix(image_reference::tag(image)).unwrap_or(image)),
+        _ => Some(image),
+    }
 }
 
 fn is_patched(config: &InitConfiguration) -> bool {

@@ -5,12 +5,14 @@ use cluster::api::internal::{ClusterConfiguration, Etcd};
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::images::{MIN_EXTERNAL_ETCD_VERSION, etcd_image};
+use cluster::artifacts::static_pod::Component;
 use cluster::etcd::AlarmKind;
 use host::Diagnostic;
 
 use super::{Scene, UpgradeCheck, error, warning};
 use crate::Context;
 use crate::context::finding::{Finding, Severity};
+use crate::control_plane::edits::ManifestChange;
 use crate::observed::etcd::events;
 use crate::observed::etcd::members::agreement;
 use crate::observed::etcd::status::{ClusterStatus, status};
@@ -35,6 +37,41 @@ pub(super) async fn check(scene: &Scene<'_>) -> Vec<Finding> {
         findings.extend(check_versions(versions, wanted, members));
     }
     findings
+}
+
+/// Checks the version step if `upgrade node` changes the tag of etcd's image.
+pub(crate) async fn check_new_tag(context: Context<'_>, changes: &[ManifestChange]) -> Option<Finding> {
+    let change = changes.iter().find(|change| change.new.component() == Component::Etcd)?;
+    let (current, wanted) =
+        (image_reference::tag(change.old.image()?), image_reference::tag(change.new.image()?));
+    if current == wanted {
+        return None;
+    }
+    match status(context).await {
+        Ok(status) => {
+            let running: Vec<&str> =
+                status.answers().map(|(_, answer)| answer.status.version.as_str()).collect();
+            check_first_member(&running, wanted, status.members.len())
+        }
+        Err(e) => {
+            let reason = Diagnostic::of(&e).one_line();
+            Some(warning(UpgradeCheck::EtcdVersion, format!("could not check etcd: {reason}"), ""))
+        }
+    }
+}
+
+/// Checks only the first member that goes to a minor version, because the others have to follow it.
+fn check_first_member(running: &[&str], wanted: &str, members: usize) -> Option<Finding> {
+    let to = parse(wanted)?;
+    if running.iter().copied().filter_map(parse).any(|from| from.minor == to.minor) {
+        return None;
+    }
+    check_versions(running.iter().copied(), wanted, members)
+}
+
+/// The version in an image tag or in the status of a member.
+fn parse(version: &str) -> Option<KubernetesVersion> {
+    version.split('-').next()?.parse().ok()
 }
 
 /// Checks that the new API server finds its etcd for events. Otherwise it would not start, and neither would the old one after a
@@ -152,7 +189,6 @@ fn check_way_back<'v>(
     wanted: &str,
     is_chosen: bool,
 ) -> Option<Finding> {
-    let parse = |version: &str| version.split('-').next()?.parse::<KubernetesVersion>().ok();
     let to = parse(wanted)?;
     let is_newer = |from: KubernetesVersion| from.minor > to.minor || (!is_chosen && to.is_older_than(&from));
     let newer = running.find(|running| parse(running).is_some_and(is_newer))?;
@@ -167,7 +203,6 @@ fn check_way_back<'v>(
 /// Checks one member's version: etcd must go one minor version at a time, and API servers need a minimum version. A member
 /// that is newer than `wanted` is left as it is.
 fn check_version(running: &str, wanted: &str, members: usize) -> Option<Finding> {
-    let parse = |version: &str| version.split('-').next()?.parse::<KubernetesVersion>().ok();
     let (from, to, least) = (parse(running)?, parse(wanted)?, parse(MIN_EXTERNAL_ETCD_VERSION)?);
     let told = |reason: &str| format!("etcd upgrade from {running} to {wanted}: {reason}");
     let other_tag = "set etcd.local.imageTag to another version, or remove it: kubectl -n kube-system edit configmap kubeadm-config";
@@ -245,6 +280,13 @@ mod tests {
         check("3.6.8", "3.7.0-0", 3, Some(Severity::Warning));
         check("3.6.8", "3.7.0-0", 1, None);
         check("3.6.11", "3.7.0-0", 3, None);
+    }
+
+    #[test]
+    fn later_members_follow_the_first() {
+        assert!(check_first_member(&["3.5.19", "3.5.19"], "3.6.5-0", 2).is_some());
+        assert!(check_first_member(&["3.6.5", "3.5.19"], "3.6.5-0", 2).is_none());
+        assert!(check_first_member(&["3.6.5", "3.5.26"], "3.7.0-0", 2).is_some());
     }
 
     #[test]

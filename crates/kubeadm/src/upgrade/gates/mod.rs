@@ -12,6 +12,7 @@ pub(super) mod etcd;
 mod features;
 mod hosts;
 mod ipvs;
+pub(super) mod manifests;
 mod nodes;
 mod selector;
 mod space;
