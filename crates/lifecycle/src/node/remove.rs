@@ -165,8 +165,8 @@ fn is_of(member: &Member, node: &str, addresses: &[String], nodes: &[String]) ->
     let is_at = |url: &String| {
         let host =
             url.split("://").nth(1).and_then(|rest| rest.rsplit_once(':')).map_or("", |(host, _)| host);
-        host == node
-            || addresses.iter().any(|address| address == host.trim_start_matches('[').trim_end_matches(']'))
+        let bare = host.trim_matches(['[', ']']);
+        [host, bare].contains(&node) || addresses.iter().any(|address| address == bare)
     };
     // Another node may have the address now.
     member.name == node || !nodes.contains(&member.name) && member.peer_urls.iter().any(is_at)
@@ -194,5 +194,6 @@ mod tests {
         check(member("etcd3", "https://cp3:2380"), true);
         check(member("cp2", "https://10.0.0.31:2380"), false);
         check(member("cp4", "https://10.0.0.3:2380"), false);
+        assert!(is_of(&member("", "https://[fd00::3]:2380"), "fd00::3", &[], &[]));
     }
 }
