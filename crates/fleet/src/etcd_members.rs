@@ -23,6 +23,8 @@ pub struct KnownMember {
     /// The addresses or DNS names in the member's peer URLs.
     pub(crate) peer_hosts: Vec<String>,
     pub(crate) responds: bool,
+    /// Whether the member that was asked runs as a service. Such members need no Node.
+    pub(crate) may_be_service: bool,
 }
 
 impl KnownMember {
@@ -68,16 +70,15 @@ impl Fleet<'_> {
 
 /// Answers [`Question::EtcdMembers`].
 pub(crate) async fn observe(context: Context<'_>) -> Result<Option<Vec<KnownMember>>, EtcdAccessError> {
-    if EtcdMemberHost::observe_any(context.host)?.is_none() {
-        return Ok(None);
-    }
+    let Some(own) = EtcdMemberHost::observe_any(context.host)? else { return Ok(None) };
+    let may_be_service = own.service().is_some();
     let client = connect(context).await?;
     let host_of = |url: &String| Some(parse_host_port(url.split_once("://")?.1).ok()?.0);
     let mut known = Vec::new();
     for member in client.members().await? {
         let responds = client.is_alive(&member).await;
         let peer_hosts = member.peer_urls.iter().filter_map(host_of).collect();
-        known.push(KnownMember { name: member.name, peer_hosts, responds });
+        known.push(KnownMember { name: member.name, peer_hosts, responds, may_be_service });
     }
     Ok(Some(known))
 }

@@ -281,7 +281,9 @@ impl fmt::Display for Action {
             Self::SizeAddons => "set the sizes of add-ons",
             Self::Remove => "leave the cluster, and be cleaned",
             Self::FinishRemoval => "clean the host, and finish leaving the cluster",
-            Self::Forget => "remove the node from the cluster; nothing is done on its machine",
+            Self::Forget => {
+                "remove the node from the cluster, with any etcd member of it; nothing is done on its machine"
+            }
             Self::Reset => "clean the host",
             Self::Mark => "set labels and taints",
             Self::Uncordon => "uncordon the node, after an interrupted upgrade",

@@ -14,7 +14,7 @@ pub enum Remnant<'a> {
     Node(&'a KnownNode),
     /// Only an etcd member, which has the host's name and does not respond.
     LostMember,
-    /// An etcd member that is left to the user, because it responds or may be that of another machine.
+    /// An etcd member that is left to the user, because it responds, may start again, or may be that of another machine.
     DoubtfulMember(&'a KnownMember),
     /// The etcd members cannot be listed, for this reason.
     Unknown(&'a str),
@@ -53,7 +53,9 @@ impl<'a> Remnant<'a> {
         };
         let remaining = members.iter().filter(|member| is_of_host(member) && !is_in_use(member));
         let member = remaining.max_by_key(|member| member.name == host.name)?;
-        let is_lost = member.name == host.name && !member.responds && named.is_none();
+        // A member that is a service, or a Pod without a node, may only be stopped.
+        let may_return = member.may_be_service || found.is_some_and(|found| found.serves_others);
+        let is_lost = member.name == host.name && !member.responds && named.is_none() && !may_return;
         Some(if is_lost { Self::LostMember } else { Self::DoubtfulMember(member) })
     }
 
@@ -64,7 +66,7 @@ impl<'a> Remnant<'a> {
             Self::DoubtfulMember(member) => {
                 let peer = member.peer_hosts.first().unwrap_or(&host.name);
                 let name = if member.name.is_empty() { peer } else { &member.name };
-                let doubt = if member.responds { "still responds" } else { "may belong to another machine" };
+                let doubt = if member.responds { "still responds" } else { "may still be needed" };
                 (
                     format!("is absent, but the etcd member at {peer} stays, because it {doubt}"),
                     format!(
@@ -92,6 +94,7 @@ fn is_of_other(file: &ClusterFile, seen: &FleetState, absent: &HostSpec, member:
         })
     };
     file.hosts.iter().any(|host| host.state == State::Present && (host.name == member.name || runs_it(host)))
+        || file.etcd_hosts.iter().any(|host| host.name == member.name)
         || (member.name != absent.name && seen.nodes.iter().any(|node| node.name == member.name))
 }
 
@@ -116,7 +119,12 @@ hosts:
 ";
 
     fn listed(name: &str, peer: &str, responds: bool) -> EtcdMembers {
-        EtcdMembers::Listed(vec![KnownMember { name: name.into(), peer_hosts: vec![peer.into()], responds }])
+        EtcdMembers::Listed(vec![KnownMember {
+            name: name.into(),
+            peer_hosts: vec![peer.into()],
+            responds,
+            may_be_service: false,
+        }])
     }
 
     fn lost(etcd_members: EtcdMembers) -> FleetState {
@@ -162,6 +170,16 @@ hosts:
         check(&lost(listed("cp3", "10.0.0.3", true)), &["note"]);
         check(&lost(listed("etcd3", "10.0.0.3", false)), &["note"]);
         check(&lost(EtcdMembers::Unknown("timeout".into())), &["note"]);
+    }
+
+    #[test]
+    fn a_member_that_may_start_again_stays() {
+        let mut seen = wiped(listed("cp3", "10.0.0.3", false));
+        seen.hosts.get_mut("cp3").unwrap().0.serves_others = true;
+        check(&seen, &["note"]);
+        let service =
+            KnownMember { name: "cp3".into(), peer_hosts: Vec::new(), responds: false, may_be_service: true };
+        check(&lost(EtcdMembers::Listed(vec![service])), &["note"]);
     }
 
     #[test]
