@@ -24,7 +24,7 @@ use super::error::UpgradeError;
 
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::ForeignKubelet;
-use crate::actions::bundled::{BundleRelease, Bundled, Package, Pin};
+use crate::actions::bundled::{BundleRelease, Bundled, Package, Pin, Presence};
 use crate::actions::components::change::ComponentChange;
 use crate::actions::components::disruption::Outage;
 use crate::actions::components::static_pod_host::StaticPodHost;
@@ -278,10 +278,8 @@ fn start_kubelet(settings: KubeletSettings, limit: Duration) -> [Change; 2] {
 async fn imports(context: Context<'_>, package: &Arc<Package>, cri_socket: &str) -> Vec<Change> {
     let runtime = Runtime::connect(cri_socket, Limits::default()).await;
     let mut changes = Vec::new();
-    for entry in package.images() {
-        if let Ok(runtime) = &runtime
-            && package.is_imported(context.host, runtime, entry).await == Some(true)
-        {
+    for (entry, presence) in package.compare_images(context.host, runtime.as_ref().ok()).await {
+        if presence == Presence::Imported {
             continue;
         }
         changes.push(Change::Host(HostChange::Bundled(Bundled {

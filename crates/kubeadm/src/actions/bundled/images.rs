@@ -1,12 +1,13 @@
 //! Imports the image archives of a bundle into the container runtime.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::{fmt, io};
 
 use bundle::{Checksum, Entry};
+use cri::Runtime;
 use host::action::Action;
 use host::commands::LargeInput;
 use host::parallel::in_parallel;
@@ -22,6 +23,50 @@ use crate::situation::{Operation, Permit};
 
 /// At most this many archives are imported at once. Each import uses one processor, or waits for the disk.
 const PARALLEL_IMPORTS: usize = 4;
+
+/// Whether a container runtime has the images of an archive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Presence {
+    /// It has each of them, with the same content.
+    Imported,
+    /// The archive has to be imported.
+    Missing,
+    /// The archive does not begin with a table of its images.
+    Unknown,
+}
+
+impl Package {
+    /// Compares the archives that nodes need with a runtime, if one responds. Of two images with one name, the later counts.
+    pub async fn compare_images(
+        &self,
+        host: &dyn Observe,
+        runtime: Option<&Runtime>,
+    ) -> Vec<(&Entry, Presence)> {
+        let Some(runtime) = runtime else {
+            return self.images().map(|archive| (archive, Presence::Missing)).collect();
+        };
+        let tables: Vec<_> = self.images().map(|archive| self.images_in(host, archive)).collect();
+        let wanted: BTreeMap<_, _> =
+            tables.iter().flatten().flatten().map(|image| (&image.reference, &image.id)).collect();
+        let mut outdated = BTreeSet::new();
+        for (reference, id) in wanted {
+            let found = runtime.image_id(reference).await.ok().flatten();
+            if found.is_none_or(|found| found.trim_start_matches("sha256:") != id.as_str()) {
+                outdated.insert(reference);
+            }
+        }
+        let presences = tables.iter().map(|table| match table {
+            None => Presence::Unknown,
+            Some(images) if images.iter().any(|image| outdated.contains(&image.reference)) => {
+                // The import replaces all of these, so later archives with one of the names must follow.
+                outdated.extend(images.iter().map(|image| &image.reference));
+                Presence::Missing
+            }
+            Some(_) => Presence::Imported,
+        });
+        self.images().zip(presences).collect()
+    }
+}
 
 /// Imports a bundle's images into this node's container runtime, and returns the number of archives.
 pub async fn import_images(context: Context<'_>, package: Package) -> Result<usize, PrepareError> {

@@ -14,12 +14,11 @@ use bundle::{
     ROOT, Verified, archived_images,
 };
 use cluster::api::version::KubernetesVersion;
-use cri::Runtime;
 use host::files::FileSpec;
 use host::{FileKind, Host, HostError, Observe};
 use upstream::containerd::UpgradeObstacle;
 
-pub use images::{import_archives, import_images, import_sentence};
+pub use images::{Presence, import_archives, import_images, import_sentence};
 
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::Layout;
@@ -326,18 +325,6 @@ impl Package {
     /// The images that nodes need.
     pub fn images(&self) -> impl Iterator<Item = &Entry> {
         self.verified.manifest.files.iter().filter(|entry| entry.path.starts_with(IMAGES))
-    }
-
-    /// Whether the runtime has each image of an archive already, with the same content. `None` if the archive does not
-    /// begin with a table of its images.
-    pub async fn is_imported(&self, host: &dyn Observe, runtime: &Runtime, archive: &Entry) -> Option<bool> {
-        for image in self.images_in(host, archive)? {
-            let id = runtime.image_id(&image.reference).await.ok().flatten();
-            if id.is_none_or(|id| id.trim_start_matches("sha256:") != image.id) {
-                return Some(false);
-            }
-        }
-        Some(true)
     }
 
     /// The images of an archive, if its first bytes name them.

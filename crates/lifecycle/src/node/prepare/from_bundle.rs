@@ -9,7 +9,7 @@ use host::commands::DEFAULT_SEARCH_PATH;
 use host::{HostError, Observe};
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::layout::Layout;
-use kubeadm::actions::bundled::{Bundled, Package};
+use kubeadm::actions::bundled::{Bundled, Package, Presence};
 use kubeadm::actions::node::containerd;
 use kubeadm::observed::service::Service;
 
@@ -72,8 +72,19 @@ pub(super) async fn images(host: &dyn Observe, package: &Arc<Package>, facts: &F
     let mut archives = Vec::new();
     let Some(runtime) = runtime::image_taker(host, facts).await else { return archives };
     let package = Arc::new(Package::clone(package).with_runtime(runtime));
-    for entry in package.images() {
-        if facts.runtimes.is_empty() || !has_images(host, &package, entry, facts).await {
+    let endpoint = facts.other_runtime().unwrap_or(cri::endpoint::CONTAINERD);
+    let runtime = if facts.runtimes.is_empty() {
+        None
+    } else {
+        Runtime::connect(endpoint, Limits::default()).await.ok()
+    };
+    for (entry, presence) in package.compare_images(host, runtime.as_ref()).await {
+        let is_imported = match (presence, &runtime, entry.image()) {
+            // The name has to do, or no run would find the machine prepared.
+            (Presence::Unknown, Some(runtime), Some(name)) => runtime.has_image(&name).await.unwrap_or(false),
+            _ => presence == Presence::Imported,
+        };
+        if !is_imported {
             archives.push(Bundled { package: package.clone(), entry: entry.clone() });
         }
     }
@@ -110,17 +121,6 @@ fn write(
         Content::Bundled(Bundled { package: package.clone(), entry: entry.clone() })
     };
     Ok(Some(Step::Write { path, mode: entry.mode, content }))
-}
-
-/// Whether the runtime has the images of an archive. An archive without a table of them is judged by its name.
-async fn has_images(host: &dyn Observe, package: &Package, archive: &Entry, facts: &Facts) -> bool {
-    let endpoint = facts.other_runtime().unwrap_or(cri::endpoint::CONTAINERD);
-    let Ok(runtime) = Runtime::connect(endpoint, Limits::default()).await else { return false };
-    match (package.is_imported(host, &runtime, archive).await, archive.image()) {
-        (Some(is_imported), _) => is_imported,
-        (None, Some(name)) => runtime.has_image(&name).await.unwrap_or(false),
-        (None, None) => false,
-    }
 }
 
 #[cfg(test)]
