@@ -44,7 +44,8 @@ fn check_skipped_etcd(change: &ManifestChange, desired: &str, current: &str) -> 
         Component::Etcd.manifest()
     );
     let remedy = format!(
-        "set etcd.local.imageTag to {current} in the cluster configuration, then run: kubewright upgrade node"
+        "set etcd.local.imageTag to {current} in the cluster configuration, run `kubewright upgrade node` on each \
+         control-plane node, and remove the setting again"
     );
     (!settings.is_empty()).then(|| warning(UpgradeCheck::EtcdVersion, message, remedy))
 }

@@ -80,7 +80,10 @@ fn gates(target: &Target) -> String {
     };
     let findings: String = gates.iter().map(own_voice::finding).collect();
     if blockers(target) > 0 {
-        return format!("{there}{first}{findings}\nFix these problems, and run the command again.\n");
+        return format!(
+            "{there}{first}{findings}\nFix these problems first. Flags that they name belong to `kubewright upgrade apply {version}`, \
+             which checks again.\n"
+        );
     }
     format!(
         "{there}{first}{findings}\nNot tested: whether the new images can be pulled and start. `kubewright upgrade apply` tests \
@@ -241,7 +244,7 @@ mod tests {
             remedy: None,
         };
         let target = Target { version: "v1.37.3".into(), from: "v1.36.8".into(), gates: vec![finding] };
-        assert!(gates(&target).ends_with("\nFix these problems, and run the command again.\n"));
+        assert!(gates(&target).ends_with("`kubewright upgrade apply v1.37.3`, which checks again.\n"));
         let step = ComponentStep {
             name: "kube-apiserver",
             node: String::new(),
