@@ -18,6 +18,7 @@ use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::{ensure_bundle, prepared_machines};
+use crate::jobs::{self, Job};
 
 const MODE: Flag = Flag { name: "--mode", value: Some("MODE"), help: "quick or full (default: quick)" };
 const FOCUS: Flag = Flag {
@@ -101,14 +102,11 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         return Ok(ExitCode::SUCCESS);
     }
 
-    let mut reports = Vec::new();
-    for (name, kubeadm) in
-        [("Kubewright", Kubeadm::Program(program.clone())), ("kubeadm", Kubeadm::Reference)]
-    {
+    let test_cluster_of = &|name: &'static str, kubeadm| {
         let spec = ClusterSpec {
             workers: 2,
             further_images: vec![images.clone()],
-            ..ClusterSpec::new(CLUSTER.parse()?, kubeadm)
+            ..ClusterSpec::new(format!("{CLUSTER}-{}", name.to_lowercase()).parse()?, kubeadm)
         };
         let cluster = prepared_machines(&lab, &set, &spec)?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut &progress)?;
@@ -116,8 +114,12 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         let chosen = [&["--mode", mode][..], &focus].concat();
         let report = test(&cluster, &program, &bundle, &chosen)?;
         progress.tell(&format!("{name}: {} passed, {} failed", report.passed.len(), report.failed.len()));
-        reports.push((name, report));
-    }
+        Ok((name, report))
+    };
+    // The tests mostly wait, so both clusters run at once.
+    let jobs = [("Kubewright", Kubeadm::Program(program.clone())), ("kubeadm", Kubeadm::Reference)]
+        .map(|(name, kubeadm)| Job::new(1, move || test_cluster_of(name, kubeadm)));
+    let reports = jobs::run(jobs.into()).into_iter().collect::<Result<Vec<_>, Error>>()?;
 
     let (body, is_same) = compare(&reports);
     publish(&arguments, "conformance", &format!("Conformance, mode {mode}"), &body)?;
