@@ -16,11 +16,12 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     # Test machines need root on Debian 12, and their overlays cannot lie in the container's own.
+    # They also need the host's root cgroup, to get its controllers, and the kernel's configuration, for the preflight checks.
     container:
       image: rust:1.95-bookworm
-      options: --privileged --volume /mnt/kubewright:/var/kubewright
+      options: --privileged --cgroupns=host --volume /boot:/boot:ro --volume /mnt/kubewright:/var/kubewright
     env:
       KUBEWRIGHT_CACHE: /var/kubewright/cache
       KUBEWRIGHT_STATE: /var/kubewright/state
