@@ -84,9 +84,13 @@ jobs:
       - uses: actions/attest@v4
         with:
           subject-checksums: SHA256SUMS
+      # The SBOM describes only the binary for Linux.
       - uses: actions/attest@v4
         with:
-          subject-checksums: SHA256SUMS
+          subject-path: |
+            kubewright_*.deb
+            kubewright-[0-9]*.rpm
+            kubewright-v*-linux-*.tar.gz
           sbom-path: kubewright-${{ github.ref_name }}.cdx.json
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file release-notes.md kubewright* SHA256SUMS SHA256SUMS.asc
         env:
