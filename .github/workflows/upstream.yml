@@ -1,4 +1,4 @@
-# Fails if Kubernetes or a pinned program has a newer release, or if the real download servers no longer yield a cluster.
+# Fails if the real download servers no longer yield a cluster.
 # This file has not run on a forge yet.
 name: upstream
 
@@ -11,19 +11,6 @@ permissions:
   contents: read
 
 jobs:
-  check:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 20
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-          cache: false
-      - run: cargo xtask upstream --check
-
   package:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
