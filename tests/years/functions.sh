@@ -70,7 +70,7 @@ install_from_repository() {
 # The later containerd is the present one with another version number.
 change_containerd() {
     local present=$(containerd --version | cut -d' ' -f3)
-    if [ "${present##*.}" = 9 ]; then kubewright node runtime rollback --delete-unmanaged; containerd --version | not grep "$present"; return; fi
+    if [ "${present##*.}" = 9 ]; then kubewright node runtime rollback --delete-unmanaged; containerd --version | lacks "$present"; return; fi
     mkdir -p later/images later/root/usr/local/bin; cp /usr/local/bin/{containerd,containerd-shim-runc-v2,ctr,runc} later/root/usr/local/bin
     LC_ALL=C sed -i "s/${present//./\\.}/${present%.*}.9/g" later/root/usr/local/bin/containerd*
     kubewright bundle create --source dir:later --output later.bundle; rm -r later
