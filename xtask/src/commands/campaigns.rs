@@ -99,7 +99,7 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("conformance", conformance::FLAGS, conformance::run)
         .about("the same upstream conformance tests pass on clusters of Kubewright and kubeadm")
         .results("Conformance")
-        .time("20 min; 10 more to compile the tests the first time")
+        .time("an hour with `--mode full`; 10 min more to compile the tests the first time")
         .example("--mode full"),
     Command::campaign("diagnoses", diagnoses::FLAGS, diagnoses::run)
         .about("`kubewright doctor` names faults that were made on clusters, its advice repairs them, and it finds none on healthy ones")
