@@ -1,18 +1,23 @@
 //! Listing, stopping and removing Pod sandboxes and containers.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use tokio::time::sleep;
 
 use crate::connection::limited;
 use crate::error::{Call, Error};
-use crate::runtime::{Runtime, attempts};
+use crate::runtime::Runtime;
 use crate::v1;
 use crate::v1::runtime_service_client::RuntimeServiceClient as Client;
 
-const REMOVE_ATTEMPTS: usize = 5;
+/// The delay before each further attempt to remove a Pod that has stopped.
+const REMOVE_RETRY_DELAYS: [Duration; 4] =
+    [Duration::from_millis(200), Duration::from_millis(800), Duration::from_secs(2), Duration::from_secs(5)];
 /// In the first attempt to remove a Pod, each call may take so many times its timeout.
 const FIRST_ATTEMPT_FACTOR: u32 = 10;
+/// How often leftovers are removed. A kubelet that still runs would replace them without end.
+const LEFTOVER_ROUNDS: usize = 3;
 
 /// A Pod sandbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,15 +74,46 @@ impl Runtime {
     }
 
     /// Stops and removes a Pod sandbox with its containers, with as many attempts as kubeadm makes.
+    ///
+    /// DIFFERS: kubeadm does not pause between the attempts. containerd refuses to remove a container that is still starting.
     pub async fn remove_pod(&self, id: &str) -> Result<(), Error> {
-        // A timeout kills the network plugin, and Calico releases the addresses of a host's Pods one after the other.
-        let first_limit = AtomicU32::new(FIRST_ATTEMPT_FACTOR);
-        attempts(REMOVE_ATTEMPTS, async || {
-            let limit = self.limits.call.saturating_mul(first_limit.swap(1, Ordering::Relaxed));
+        let attempt = async |limit| {
             self.stop_pod_sandbox(id, limit).await?;
             self.remove_pod_sandbox(id, limit).await
-        })
-        .await
+        };
+        // A timeout kills the network plugin, and Calico releases the addresses of a host's Pods one after the other.
+        let mut outcome = attempt(self.limits.call.saturating_mul(FIRST_ATTEMPT_FACTOR)).await;
+        for delay in REMOVE_RETRY_DELAYS {
+            match &outcome {
+                Ok(()) => break,
+                Err(Error { call: Call::RemovePod(_), .. }) => sleep(delay).await,
+                // Waiting does not help a network plugin that has lost its API server.
+                Err(_) => {}
+            }
+            outcome = attempt(self.limits.call).await;
+        }
+        outcome
+    }
+
+    /// Removes all Pods and containers until the runtime lists none. Returns the IDs that it still lists in the end.
+    ///
+    /// The last calls of a stopped kubelet can still add a Pod, or add a container to a Pod that was removed meanwhile.
+    pub async fn remove_leftovers(&self) -> Result<Vec<String>, Error> {
+        let mut rounds = 0..LEFTOVER_ROUNDS;
+        loop {
+            let pods: Vec<_> = self.pod_sandboxes().await?.into_iter().map(|pod| pod.id).collect();
+            let containers: Vec<_> = self.containers().await?.into_iter().map(|it| it.id).collect();
+            if (pods.is_empty() && containers.is_empty()) || rounds.next().is_none() {
+                return Ok([pods, containers].concat());
+            }
+            for pod in &pods {
+                self.remove_pod(pod).await?;
+            }
+            // Removing a Pod removes its containers, so only those without a Pod need a call.
+            for container in containers.iter().filter(|_| pods.is_empty()) {
+                self.remove_container(container).await?;
+            }
+        }
     }
 
     /// Stops a Pod sandbox and its containers. Stopping one that is not running is not an error.

@@ -252,6 +252,54 @@ async fn pods_are_listed_stopped_and_removed() {
     assert_eq!(fake.calls(), calls.map(|call| format!("RuntimeService/{call}")));
 }
 
+/// A runtime whose successive listings have this Pod and this container. An empty ID stands for none.
+fn runtime_with_leftovers(listings: &[(&str, &str)]) -> FakeRuntime {
+    let fake = FakeRuntime::start();
+    for (pod, container) in listings {
+        let items = pod.split_whitespace().map(|id| v1::PodSandbox { id: id.into(), ..Default::default() });
+        let pods = v1::ListPodSandboxResponse { items: items.collect() };
+        fake.on("RuntimeService/ListPodSandbox", Answer::message(&pods));
+        let items =
+            container.split_whitespace().map(|id| v1::Container { id: id.into(), ..Default::default() });
+        let containers = v1::ListContainersResponse { containers: items.collect() };
+        fake.on("RuntimeService/ListContainers", Answer::message(&containers));
+    }
+    fake.on("RuntimeService/StopPodSandbox", Answer::message(&v1::StopPodSandboxResponse {}));
+    fake.on("RuntimeService/RemovePodSandbox", Answer::message(&v1::RemovePodSandboxResponse {}));
+    fake.on("RuntimeService/RemoveContainer", Answer::message(&v1::RemoveContainerResponse {}));
+    fake
+}
+
+#[tokio::test]
+async fn a_late_pod_and_a_container_that_has_outlived_it_are_removed() {
+    let fake = runtime_with_leftovers(&[("a1", "b1"), ("", "b2"), ("", "")]);
+    assert_eq!(connect(&fake).await.remove_leftovers().await, Ok(Vec::new()));
+    let removals: Vec<_> = fake.calls().into_iter().filter(|call| call.contains("/Remove")).collect();
+    assert_eq!(removals, ["RuntimeService/RemovePodSandbox", "RuntimeService/RemoveContainer"]);
+}
+
+#[tokio::test]
+async fn a_pod_is_removed_once_its_container_has_finished_starting() {
+    let fake = runtime_with_leftovers(&[]);
+    fake.only("RuntimeService/RemovePodSandbox", Answer::Error(tonic::Code::Unknown, "in starting state"));
+    fake.on("RuntimeService/RemovePodSandbox", Answer::message(&v1::RemovePodSandboxResponse {}));
+    assert_eq!(connect(&fake).await.remove_pod("a1").await, Ok(()));
+    assert_eq!(fake.calls(), ["RuntimeService/StopPodSandbox", "RuntimeService/RemovePodSandbox"].repeat(2));
+}
+
+#[tokio::test]
+async fn leftovers_that_come_back_are_named() {
+    let fake = runtime_with_leftovers(&[("a1", "b1")]);
+    assert_eq!(connect(&fake).await.remove_leftovers().await, Ok(vec!["a1".to_owned(), "b1".to_owned()]));
+}
+
+#[tokio::test]
+async fn a_failed_listing_does_not_show_that_nothing_is_left() {
+    let fake = runtime_with_leftovers(&[("", "")]);
+    fake.only("RuntimeService/ListContainers", Answer::Error(tonic::Code::Unknown, "busy"));
+    assert_eq!(connect(&fake).await.remove_leftovers().await.unwrap_err().call, crate::Call::ListContainers);
+}
+
 #[tokio::test]
 async fn a_pod_is_in_the_network_of_the_host_or_not() {
     let fake = FakeRuntime::start();

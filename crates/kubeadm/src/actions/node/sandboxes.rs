@@ -1,7 +1,7 @@
 //! Removes the Pod sandboxes of this host.
 
 use cluster::artifacts::static_pod::Component;
-use cri::{Limits, PodSandbox, Runtime};
+use cri::{Call, Limits, PodSandbox, Runtime};
 use futures_util::future::join_all;
 use host::Observe;
 
@@ -19,11 +19,18 @@ pub enum SandboxError {
     #[error("{0}")]
     Runtime(#[from] cri::Error),
     /// Some Pods could not be removed.
-    #[error("[{}]", .0.join(", "))]
-    Left(Vec<String>),
+    #[error("[{}]", in_one_line(.0))]
+    Left(Vec<cri::Error>),
+    /// The IDs of the Pods and containers that the runtime lists, although every removal has succeeded.
+    #[error("the container runtime still lists {}; stop the kubelet if it is running", .0.join(", "))]
+    StillListed(Vec<String>),
     /// All containers are gone, but stopped sandboxes are left. Calico releases an address only with its API server.
-    #[error("[{}]", .0.join(", "))]
-    Unreleased(Vec<String>),
+    #[error("[{}]", in_one_line(.0))]
+    Unreleased(Vec<cri::Error>),
+}
+
+fn in_one_line(failures: &[cri::Error]) -> String {
+    failures.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 /// What happens to the Pods that others depend on, if a Pod cannot be removed.
@@ -55,14 +62,21 @@ pub async fn remove_all(
     needed: Needed,
 ) -> Result<(), SandboxError> {
     let runtime = Runtime::connect(cri_socket, limits).await?;
-    match remove_up_to(Turn::Etcd, &runtime, needed).await {
+    match remove_until_none_is_left(&runtime, needed).await {
         Err(SandboxError::Left(failures))
-            if needed == Needed::End && empty_stopped(&runtime).await.unwrap_or(false) =>
+            if needed == Needed::End
+                && failures.iter().all(may_concern_network)
+                && empty_stopped(&runtime).await.unwrap_or(false) =>
         {
             Err(SandboxError::Unreleased(failures))
         }
         removed => removed,
     }
+}
+
+/// The runtime calls the network plugin when it stops a Pod, not when it removes one.
+fn may_concern_network(failure: &cri::Error) -> bool {
+    matches!(failure.call, Call::StopPod(_))
 }
 
 /// If all sandboxes have stopped, removes their containers, and returns `true`.
@@ -88,7 +102,14 @@ pub(crate) async fn remove_gracefully(
     remove_up_to(Turn::OnHostNetwork, &runtime, Needed::Stay).await?;
     let components = [Component::KubeApiServer, Component::Etcd];
     disruption.stop_in_order((&runtime, api, host), &components, |_| true, Removal::Pod).await?;
-    remove_up_to(Turn::Etcd, &runtime, Needed::Stay).await
+    remove_until_none_is_left(&runtime, Needed::Stay).await
+}
+
+/// DIFFERS: kubeadm lists the Pods only once, and so misses what the kubelet was just creating.
+async fn remove_until_none_is_left(runtime: &Runtime, needed: Needed) -> Result<(), SandboxError> {
+    remove_up_to(Turn::Etcd, runtime, needed).await?;
+    let listed = runtime.remove_leftovers().await.map_err(|failure| SandboxError::Left(vec![failure]))?;
+    if listed.is_empty() { Ok(()) } else { Err(SandboxError::StillListed(listed)) }
 }
 
 async fn remove_up_to(last: Turn, runtime: &Runtime, needed: Needed) -> Result<(), SandboxError> {
@@ -103,7 +124,7 @@ async fn remove_up_to(last: Turn, runtime: &Runtime, needed: Needed) -> Result<(
     for turn in sandboxes.chunk_by(|(one, _), (next, _)| one == next) {
         for some in turn.chunks(AT_ONCE) {
             let removed = join_all(some.iter().map(|(_, id)| runtime.remove_pod(id))).await;
-            failures.extend(removed.into_iter().filter_map(Result::err).map(|e| e.to_string()));
+            failures.extend(removed.into_iter().filter_map(Result::err));
         }
         if needed == Needed::Stay && !failures.is_empty() {
             break;
