@@ -27,6 +27,10 @@ pub(super) enum ResetChange {
     EmptyEtcd {
         directory: PathBuf,
     },
+    /// Waits until the container runtime is starting no container.
+    WaitForStarts {
+        cri_socket: String,
+    },
     StopKubelet,
     /// Unmounts everything below a directory.
     UnmountBelow {
@@ -69,7 +73,7 @@ impl ResetChange {
     /// The entry for this change in the record.
     pub fn touch(&self) -> Option<Touch> {
         Some(match self {
-            Self::Tell(_) | Self::Say(_) | Self::NameNetworks => return None,
+            Self::Tell(_) | Self::Say(_) | Self::WaitForStarts { .. } | Self::NameNetworks => return None,
             Self::RemoveEtcdMember { data } => Touch::new("remove-etcd-member", show(data)),
             Self::StopKubelet => Touch::new("stop", "kubelet"),
             Self::UnmountBelow { directory, .. } => Touch::new("unmount-below", show(directory)),

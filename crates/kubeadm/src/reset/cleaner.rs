@@ -11,6 +11,7 @@ use host::{Diagnostic, FileKind, Host, HostError, KeepTop, UnmountFlags};
 
 use super::change::{ResetChange, ResetError, show};
 use super::cluster_state::ClusterState;
+use super::container_starts::wait_for_starts;
 use super::etcd_member::{self, MemberError, Remaining};
 use super::features;
 use super::unmount::UnmountError;
@@ -38,6 +39,10 @@ const NOT_REMOVED: &str = "removeetcdmember.go:67";
 /// DIFFERS: a configuration can name any directory as the data directory, so only etcd's own entries are removed.
 const ETCD_NAMES: &[&str] = &["member"];
 
+fn has_etcd_data(host: &dyn Host, directory: &Path) -> bool {
+    ETCD_NAMES.iter().any(|name| host.info(&directory.join(name)).is_ok_and(|info| info.is_some()))
+}
+
 /// Executes the changes of a reset, and collects what could not be removed.
 pub(super) struct Cleaner<'a> {
     pub(super) context: Context<'a>,
@@ -50,6 +55,8 @@ pub(super) struct Cleaner<'a> {
     pub(super) allows_quorum_loss: bool,
     /// Whether this host's etcd member has left its cluster, so that its data is no longer needed.
     pub(super) has_left: bool,
+    /// The data directories of etcd that this run has emptied, or found empty.
+    pub(super) emptied_etcd_directories: Vec<PathBuf>,
     /// The host's state before `init` or `join`, if it was recorded.
     pub(super) before: Option<Before>,
     /// The warnings about everything that remains, including foreign files, as kubeadm would print them.
@@ -85,9 +92,13 @@ impl Interpreter for Cleaner<'_> {
             ResetChange::Say(notice) => self.context.tell(notice.clone().into()),
             ResetChange::RemoveEtcdMember { data } => self.remove_etcd_member(data).await?,
             ResetChange::EmptyEtcd { directory } => self.remove_etcd_data(directory).await?,
+            ResetChange::WaitForStarts { cri_socket } => wait_for_starts(host, cri_socket).await,
             ResetChange::StopKubelet => self.stop_kubelet(host),
             ResetChange::UnmountBelow { directory, flags } => self.unmount_below(directory, *flags)?,
-            ResetChange::RemovePods { cri_socket } => self.remove_pods(cri_socket).await,
+            ResetChange::RemovePods { cri_socket } => {
+                self.remove_pods(cri_socket).await;
+                self.remove_recreated_etcd_data();
+            }
             ResetChange::Empty { directory, only } => {
                 let failure = self.empty(directory, *only).err();
                 let what = format!("Failed to delete contents of {directory:?} directory");
@@ -186,6 +197,13 @@ impl Cleaner<'_> {
                     );
                     return self.mention(OWN, message);
                 }
+                Err(left @ SandboxError::Left(_)) if self.context.does(Difference::FailsIfIncomplete) => {
+                    Some(format!("{left}. If this happens again, restart the container runtime first"))
+                }
+                // kubeadm does not look again, and so prints nothing.
+                Err(SandboxError::StillListed(_)) if !self.context.does(Difference::FailsIfIncomplete) => {
+                    None
+                }
                 removed => removed.err().map(|e| e.to_string()),
             },
             Err(e) => Some(e.to_string()),
@@ -207,7 +225,9 @@ impl Cleaner<'_> {
     async fn remove_etcd_data(&mut self, directory: &Path) -> Result<(), ResetError> {
         self.leave_unaided(directory).await?;
         // kubeadm reports that it empties the directory even if the directory does not exist.
-        if !self.context.host.list(directory).is_ok_and(|names| names.is_some_and(|names| names.is_empty())) {
+        if self.context.host.list(directory).is_ok_and(|names| names.is_some_and(|names| names.is_empty())) {
+            self.emptied_etcd_directories.push(directory.into());
+        } else {
             self.empty_etcd(directory, "removeetcdmember.go:85");
         }
         Ok(())
@@ -264,16 +284,28 @@ impl Cleaner<'_> {
 
     fn empty_etcd(&mut self, directory: &Path, source: &'static str) {
         let host = self.context.host;
-        let stays = |name: &&str| host.info(&directory.join(name)).is_ok_and(|info| info.is_some());
         match self.empty(directory, Some(ETCD_NAMES)) {
             // The data predates `init` or `join`, so it is kept, and listed at the end.
-            Ok(()) if ETCD_NAMES.iter().any(stays) => {}
-            Ok(()) => self.context.tell(Notice::DeletedEtcdData(directory.into()).into()),
+            Ok(()) if has_etcd_data(host, directory) => {}
+            Ok(()) => {
+                self.emptied_etcd_directories.push(directory.into());
+                self.context.tell(Notice::DeletedEtcdData(directory.into()).into());
+            }
             Err(reason) => {
                 let message = format!(
                     "Failed to delete contents of the etcd directory: {directory:?}, error: {reason}"
                 );
                 self.warn(source, message);
+            }
+        }
+    }
+
+    /// DIFFERS: etcd's data is deleted while the kubelet still runs, and kubeadm leaves what an etcd that starts then writes.
+    fn remove_recreated_etcd_data(&mut self) {
+        for directory in std::mem::take(&mut self.emptied_etcd_directories) {
+            if has_etcd_data(self.context.host, &directory) {
+                let failure = self.empty(&directory, Some(ETCD_NAMES)).err();
+                self.warn_of(OWN, &format!("Failed to delete new data of etcd in {directory:?}"), failure);
             }
         }
     }

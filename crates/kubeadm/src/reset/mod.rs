@@ -9,6 +9,7 @@ pub mod cgroups;
 mod change;
 mod cleaner;
 mod cluster_state;
+mod container_starts;
 mod error;
 mod etcd_member;
 mod facts;
@@ -127,6 +128,7 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         cluster: cluster.as_ref(),
         allows_quorum_loss: request.allow_quorum_loss,
         has_left: false,
+        emptied_etcd_directories: Vec::new(),
         permit,
         spared: if facts.careful {
             features::keys(context, &facts.certificates_directory)

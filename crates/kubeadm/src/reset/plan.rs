@@ -121,7 +121,9 @@ fn no_configuration() -> ResetChange {
 fn cleanup_node(config: &ResetConfiguration, facts: &ResetFacts) -> Vec<Step<ResetChange>> {
     const PHASE: &str = "cleanup-node";
     let inside = |name: &str| PathBuf::from(format!("{KUBERNETES_DIR}/{name}"));
-    let mut steps = vec![Step::one("cleanup-node/kubelet", PHASE, ResetChange::StopKubelet)];
+    let changes =
+        vec![ResetChange::WaitForStarts { cri_socket: facts.cri_socket.clone() }, ResetChange::StopKubelet];
+    let mut steps = vec![Step { id: "cleanup-node/kubelet".into(), phase: PHASE, changes }];
     // DIFFERS: `kubewright` removes only what init, join and their components have created. kubeadm empties whole
     // directories, including an administrator's files.
     let of_ours = |names: &'static [&'static str]| facts.careful.then_some(names);

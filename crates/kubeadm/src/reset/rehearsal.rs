@@ -50,6 +50,7 @@ fn would(context: Context<'_>, change: &ResetChange) -> Vec<Event> {
         }
         ResetChange::Say(_)
         | ResetChange::EmptyEtcd { .. }
+        | ResetChange::WaitForStarts { .. }
         | ResetChange::UnmountBelow { .. }
         | ResetChange::Empty { .. }
         | ResetChange::Sweep(_)

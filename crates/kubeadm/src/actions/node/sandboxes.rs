@@ -65,8 +65,8 @@ pub async fn remove_all(
     match remove_until_none_is_left(&runtime, needed).await {
         Err(SandboxError::Left(failures))
             if needed == Needed::End
-                && failures.iter().all(may_concern_network)
-                && empty_stopped(&runtime).await.unwrap_or(false) =>
+                && empty_stopped(&runtime).await.unwrap_or(false)
+                && failures.iter().all(may_concern_network) =>
         {
             Err(SandboxError::Unreleased(failures))
         }
@@ -74,7 +74,7 @@ pub async fn remove_all(
     }
 }
 
-/// The runtime calls the network plugin when it stops a Pod, not when it removes one.
+/// A Pod that has stopped without an error has released its address.
 fn may_concern_network(failure: &cri::Error) -> bool {
     matches!(failure.call, Call::StopPod(_))
 }

@@ -17,6 +17,7 @@ fn cleaner(context: Context<'_>) -> Cleaner<'_> {
         spared: Vec::new(),
         allows_quorum_loss: false,
         has_left: false,
+        emptied_etcd_directories: Vec::new(),
         before: None,
         left: Vec::new(),
         incomplete: false,
@@ -134,6 +135,26 @@ fn only_the_entries_of_etcd_are_deleted_from_its_directory() {
         assert!(context.host.info(Path::new(data)).unwrap().is_none());
         assert!(context.host.info(Path::new(foreign)).unwrap().is_some());
     });
+}
+
+#[test]
+fn what_etcd_writes_after_its_data_was_deleted_is_deleted_too() {
+    let (directory, member) = (Path::new("/var/lib/etcd"), Path::new("/var/lib/etcd/member"));
+    let remove_pods = ResetChange::RemovePods { cri_socket: "unix:///nowhere/runtime.sock".into() };
+    // `reset phase cleanup-node` alone leaves the data.
+    for (had_data, deletes_data) in [(true, true), (false, true), (true, false)] {
+        let mut machine = FakeHost::ready();
+        machine.directory(if had_data { "/var/lib/etcd/member" } else { "/var/lib/etcd" });
+        Testbed::new(machine).run(async |context| {
+            let mut cleaner = Cleaner { has_left: true, ..cleaner(context) };
+            if deletes_data {
+                cleaner.remove_etcd_data(directory).await.unwrap();
+            }
+            context.host.create_directories(member, 0o700).unwrap();
+            cleaner.perform(&remove_pods).await.unwrap();
+            assert_eq!(context.host.info(member).unwrap().is_none(), deletes_data);
+        });
+    }
 }
 
 #[test]
