@@ -3,6 +3,7 @@
 use std::io;
 
 use host::failed_reads::AfterFailedRead;
+use host::files::FileSpec;
 use host::local::LocalHost;
 
 use super::*;
@@ -150,7 +151,7 @@ fn what_etcd_writes_after_its_data_was_deleted_is_deleted_too() {
             if deletes_data {
                 cleaner.remove_etcd_data(directory).await.unwrap();
             }
-            context.host.create_directories(member, 0o700).unwrap();
+            context.host.write_file(&FileSpec::new(member, 0o600, b"")).unwrap();
             cleaner.perform(&remove_pods).await.unwrap();
             assert_eq!(context.host.info(member).unwrap().is_none(), deletes_data);
         });
