@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use host::Host;
+
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 
 use super::Change;
@@ -61,7 +63,12 @@ impl<'a> Run<'a> {
         executor: &mut Executor<'_>,
         plan: &Plan<Change>,
     ) -> Result<(), RunError<ChangeError>> {
-        plan::run(executor, plan, Some((self.context.host, &self.record))).await
+        plan::run(executor, plan, Some(self.record())).await
+    }
+
+    /// The record, and the host that has it.
+    pub(crate) fn record(&self) -> (&dyn Host, &Record) {
+        (self.context.host, &self.record)
     }
 
     /// The record so far, including earlier runs.

@@ -59,16 +59,23 @@ where
         host::mutation::enter(&step.id);
         interpreter.enter(step);
         if let Err(source) = carry_out(interpreter, step, record).await? {
-            if let Some((host, record)) = record {
-                let code = source.code().0.to_owned();
-                record.append(host, &Entry::Failed { step: step.id.clone(), code })?;
-            }
+            record_failure(record, &step.id, &source)?;
             return Err(RunError::Step { step: step.id.clone(), phase: step.phase, source });
         }
         interpreter.leave(step);
     }
     host::mutation::enter("end");
     Ok(())
+}
+
+/// Records that a step has failed, if the run has a record.
+pub(crate) fn record_failure(
+    record: Option<(&dyn Host, &Record)>,
+    step: &str,
+    error: &impl Explain,
+) -> Result<(), RecordError> {
+    let Some((host, record)) = record else { return Ok(()) };
+    record.append(host, &Entry::Failed { step: step.to_owned(), code: error.code().0.to_owned() })
 }
 
 /// Executes one step. The outer error comes from the record, the inner one from a change.

@@ -6,6 +6,7 @@ pub mod overlay;
 mod record;
 mod step;
 
+pub(crate) use interpreter::record_failure;
 pub use interpreter::{Interpreter, RunError, Survey, run};
 pub use record::{Before, Entry, Fold, Record, RecordError, RunState};
 pub use step::{Plan, Step, Touch};

@@ -32,6 +32,7 @@ mod run;
 mod settings;
 mod steps;
 mod versions;
+mod waiting_addons;
 mod windows_proxy;
 
 pub use crate::context::event::upgrade::Scope;

@@ -17,7 +17,7 @@ use super::resolve::{Upgrade, resolve, stage};
 use super::settings::{self, Settings};
 use super::steps::{ControlPlane, Inputs, plan, static_pod_host};
 use super::versions::Versions;
-use super::{given, guard, kept_sizes, roll_out, windows_proxy};
+use super::{given, guard, kept_sizes, roll_out, waiting_addons, windows_proxy};
 use crate::actions::act::{DryRun, Executor};
 use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
@@ -37,7 +37,7 @@ use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, PHASES, Plan
 use crate::observed::kubelet_service::KubeletService;
 use crate::observed::{self_hosted, this_node};
 use crate::plan::overlay::Overlay;
-use crate::plan::{Plan, RunError, run as carry_out};
+use crate::plan::{Plan, RunError, record_failure, run as carry_out};
 use crate::situation::{Operation, records};
 use crate::{Context, Difference};
 
@@ -138,7 +138,7 @@ impl<'a> Upgrade<'a> {
             inherited.warn(context);
         }
         let mut rendered = self.render(keys, &inherited).await?;
-        let behind = self.prepare_addons(&mut rendered, &patches).await?;
+        self.prepare_addons(&mut rendered, &patches).await?;
         let removals = self.find_removals(&mut rendered).await?;
         let layout = Layout {
             certificates: (&config.cluster.certificates_dir).into(),
@@ -158,13 +158,8 @@ impl<'a> Upgrade<'a> {
             hardened: None,
         };
         let planner = Planner::new(config, &planning);
-        let control_plane = ControlPlane {
-            artifacts: &rendered,
-            planner: &planner,
-            removals,
-            behind,
-            notes: inherited.notes,
-        };
+        let control_plane =
+            ControlPlane { artifacts: &rendered, planner: &planner, removals, notes: inherited.notes };
         let steps = plan(&inputs(Some(control_plane)));
         Ok((run, steps))
     }
@@ -196,19 +191,12 @@ impl<'a> Upgrade<'a> {
         Ok(rendered)
     }
 
-    /// Adapts the addons to the cluster's size. Returns the control-plane nodes that still run the old version; the addons
-    /// are not upgraded until there are none.
-    async fn prepare_addons(
-        &self,
-        rendered: &mut Artifacts,
-        patches: &Patches,
-    ) -> Result<Vec<String>, UpgradeError> {
+    /// Adapts the addons to the cluster's size.
+    async fn prepare_addons(&self, rendered: &mut Artifacts, patches: &Patches) -> Result<(), UpgradeError> {
         if !self.selection.includes("addon/coredns") && !self.selection.includes("addon/kube-proxy") {
-            return Ok(Vec::new());
+            return Ok(());
         }
-        let phase = Some("addon");
-        let stage = "failed to determine whether all the control plane instances \
-                     have been upgraded";
+        let (phase, stage) = (Some("addon"), waiting_addons::UNDETERMINED);
         let versions = Versions::observe(&self.client).await;
         let versions = versions.map_err(|source| UpgradeError::Versions { phase, stage, source })?;
         if self.context.does(Difference::KeepsAddonSizes) {
@@ -229,7 +217,7 @@ impl<'a> Upgrade<'a> {
                 source,
             })?);
         }
-        Ok(versions.control_planes_behind(&self.config.node_registration.name, version))
+        Ok(())
     }
 
     /// Finds what somebody has removed, and keeps kube-proxy's way to the API servers.
@@ -247,18 +235,19 @@ impl<'a> Upgrade<'a> {
     async fn execute(
         &self,
         run: Run<'_>,
-        plan: Plan<Change>,
+        mut plan: Plan<Change>,
         request: &UpgradeRequest<'_>,
     ) -> Result<(), UpgradeError> {
         let context = self.context;
         let UpgradeRequest { care, words, .. } = request;
         let keys = KeyForge::on_demand(self.config.cluster.key_algorithm());
+        let mut api =
+            ApiAccess::new(self.kubeconfig.clone(), None, self.settings.timeouts.kubernetes_api_call);
         if self.settings.dry_run {
+            self.put_off_addons(&mut plan, &api).await?;
             let overlay = Overlay::over(context.host);
             return Ok(carry_out(&mut DryRun::new(context, &overlay, keys), &plan, None).await?);
         }
-        let mut api =
-            ApiAccess::new(self.kubeconfig.clone(), None, self.settings.timeouts.kubernetes_api_call);
         foresee(context, &mut api, &plan).await?;
         let is_whole = self.selection.is_whole();
         if is_whole && !interrupted::goes_on(&run.earlier, &self.config.cluster.kubernetes_version) {
@@ -290,11 +279,7 @@ impl<'a> Upgrade<'a> {
 
         let socket = self.config.node_registration.cri_socket.clone();
         let mut executor = Executor::new(context, keys, api, socket).permitted(&run.permit);
-        let outcome = if is_whole {
-            run.carry_out(&mut executor, &plan).await
-        } else {
-            carry_out(&mut executor, &plan, None).await
-        };
+        let outcome = self.carry_out_steps(&mut executor, plan, is_whole.then_some(&run)).await;
         if let Err(RunError::Step { step, .. }) = &outcome {
             drain_and_replace::start_kubelet_after(context, step);
         }
@@ -314,6 +299,35 @@ impl<'a> Upgrade<'a> {
             run.end()?;
         }
         Ok(outcome?)
+    }
+
+    /// Carries out the steps of the plan, and records them in `run`. Decides about the addons when they are due.
+    async fn carry_out_steps(
+        &self,
+        executor: &mut Executor<'_>,
+        mut plan: Plan<Change>,
+        run: Option<&Run<'_>>,
+    ) -> Result<(), RunError<ChangeError>> {
+        let record = run.map(Run::record);
+        let mut rest = waiting_addons::split_off(&mut plan);
+        carry_out(executor, &plan, record).await?;
+        let decided = self.put_off_addons(&mut rest, &executor.api).await;
+        if let Err(RunError::Step { step, source, .. }) = &decided {
+            record_failure(record, step, source)?;
+        }
+        decided?;
+        carry_out(executor, &rest, record).await
+    }
+
+    async fn put_off_addons(
+        &self,
+        plan: &mut Plan<Change>,
+        api: &ApiAccess,
+    ) -> Result<(), RunError<ChangeError>> {
+        let is_foreseen = self.settings.dry_run && self.selection.includes("control-plane");
+        let foreseen = is_foreseen.then_some(self.config.cluster.kubernetes_version.as_str());
+        let node = &self.config.node_registration.name;
+        waiting_addons::put_off_unless_last(plan, (api, self.context.host), node, foreseen).await
     }
 
     /// Forgets the former configuration: the manifests now come from the cluster's current one, which later edits are

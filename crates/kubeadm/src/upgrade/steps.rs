@@ -89,8 +89,6 @@ pub(super) struct Inputs<'a> {
 pub(super) struct ControlPlane<'a> {
     pub artifacts: &'a Artifacts,
     pub planner: &'a Planner<'a>,
-    /// The other control-plane nodes that still run the old version. Addons wait for them.
-    pub behind: Vec<String>,
     pub removals: Removals,
     /// What the node remembers of the new manifests.
     pub notes: ManifestNotes,
@@ -139,7 +137,8 @@ fn environment() -> Change {
     Change::say(Notice::KubeletEnvironment(layout::KUBELET_FLAGS_ENV.into()))
 }
 
-fn tell(phase: &'static str, notice: UpgradeNotice) -> Step<Change> {
+/// The step that stands for a skipped phase.
+pub(super) fn tell(phase: &'static str, notice: UpgradeNotice) -> Step<Change> {
     Step::one(format!("{phase}/skipped"), phase, say(notice))
 }
 
@@ -407,10 +406,8 @@ impl Inputs<'_> {
                             reason: "The addon was removed; `init phase addon` installs it.",
                         },
                     )
-                } else if control_plane.behind.is_empty() {
-                    step
                 } else {
-                    tell(phase, UpgradeNotice::AddonsWait(control_plane.behind.clone()))
+                    step
                 }
             })
             .collect()

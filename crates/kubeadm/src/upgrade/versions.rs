@@ -83,15 +83,6 @@ impl Versions {
             self.api_servers.keys().filter_map(|version| version.parse::<KubernetesVersion>().ok());
         versions.max_by(KubernetesVersion::precedence)
     }
-
-    /// The control-plane nodes, other than `node`, whose API server does not have the version `wanted`.
-    pub fn control_planes_behind(&self, node: &str, wanted: &str) -> Vec<String> {
-        let others = self.api_servers.iter().filter(|(version, _)| *version != wanted);
-        let mut behind: Vec<_> =
-            others.flat_map(|(_, nodes)| nodes).filter(|other| *other != node).cloned().collect();
-        behind.sort();
-        behind
-    }
 }
 
 async fn pods(client: &Client) -> Result<Vec<Value>, ApiError> {
@@ -130,13 +121,6 @@ mod tests {
 
     use super::*;
 
-    fn pod(component: &str, node: &str, image: &str) -> Value {
-        json!({
-            "metadata": { "labels": { "component": component } },
-            "spec": { "nodeName": node, "containers": [{ "image": image }] },
-        })
-    }
-
     #[test]
     fn versions_are_the_tags_of_images() {
         let check = |image: &str, expected: &str| {
@@ -145,18 +129,5 @@ mod tests {
         check("registry.k8s.io/kube-apiserver:v1.37.0", "v1.37.0");
         check("localhost:5000/kube-apiserver:v1.37.1-rc.1_build@sha256:ab", "v1.37.1-rc.1+build");
         check("localhost:5000/kube-apiserver", "");
-    }
-
-    #[test]
-    fn control_planes_of_another_version_are_behind() {
-        let pods = [
-            pod("kube-apiserver", "a", "x:v1"),
-            pod("kube-apiserver", "c", "x:v1"),
-            pod("kube-apiserver", "b", "x:v2"),
-            pod("etcd", "a", "y:3"),
-        ];
-        let versions = Versions { api_servers: of_component(&pods, "kube-apiserver"), ..Versions::default() };
-        assert_eq!(versions.control_planes_behind("a", "v2"), ["c"]);
-        assert_eq!(versions.control_planes_behind("b", "v1"), Vec::<String>::new());
     }
 }
