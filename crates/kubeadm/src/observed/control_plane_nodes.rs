@@ -1,13 +1,18 @@
 //! Lists control-plane nodes by their API server Pods, which includes nodes that are temporarily down.
 
+use std::time::Duration;
+
 use cluster::api::endpoint::parse_host_port;
 use cluster::api::internal::ApiEndpoint;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::API_SERVER_ENDPOINT;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use serde_json::Value;
+use tokio::time::timeout;
 
 const PODS: &str = "labelSelector=component=kube-apiserver,tier=control-plane";
+/// How long another node's API server may take to report its version.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node, and the address of its API server.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,6 +29,12 @@ pub async fn list(client: &Client) -> Result<Vec<ControlPlaneNode>, ApiError> {
 /// The Pods of all API servers.
 pub async fn pods(client: &Client) -> Result<Vec<Value>, ApiError> {
     client.list(&ObjectPath::collection("v1", "Pod", KUBE_SYSTEM)?, Some(PODS)).await
+}
+
+/// The version that the API server of a client reports. `None` if it does not answer.
+pub async fn reported_version(server: &Client) -> Option<String> {
+    let answer = timeout(VERSION_TIMEOUT, server.get_raw("/version")).await.ok()?.ok()?;
+    Some(answer["gitVersion"].as_str()?.to_owned())
 }
 
 fn parse(pod: &Value) -> Option<ControlPlaneNode> {

@@ -3,20 +3,18 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use cluster::api::endpoint::local_url;
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout::ETCD_DATA_DIR;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload::{CLUSTER_CONFIGURATION_KEY, KUBEADM_CONFIG};
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
-use cluster::kube::{ApiError, Client, Deadline, ObjectPath};
+use cluster::kube::{ApiError, Client, ObjectPath};
 use host::Observe;
 use serde_json::Value;
 
+use super::StoredVersion;
 use super::condition::with_command;
-use super::{SERVER_TIMEOUT, administrator};
-use crate::observed::control_plane_nodes;
 use crate::observed::encryption::providers_of;
 use crate::observed::etcd::access;
 use crate::observed::manifest::Manifest;
@@ -54,11 +52,7 @@ pub(super) async fn stored_configuration(client: &Client) -> Result<Option<Value
 }
 
 /// Compares this node's manifests with the stored configuration. `None` if they cannot be read.
-pub(super) async fn with_configuration(
-    host: &dyn Observe,
-    client: &Client,
-    stored: &Value,
-) -> Option<Vec<Disagreement>> {
+pub(super) fn with_configuration(host: &dyn Observe, stored: &Value) -> Option<Vec<Disagreement>> {
     let manifest = |component| Manifest::read(host, component).ok().flatten();
     let api_server = manifest(Component::KubeApiServer)?;
     let mut found = Vec::new();
@@ -66,15 +60,6 @@ pub(super) async fn with_configuration(
         let arguments = names.iter().map(|name| name.replace('_', "-")).collect();
         found.push(Disagreement { message, advice, command: Some(command), is_failure: false, arguments });
     };
-    if let Some(version) = stored["kubernetesVersion"].as_str()
-        && is_stored_version_stale(host, client, version).await
-    {
-        note(
-            format!("the cluster configuration names {version}, which no API server runs"),
-            ("store the running version", "kubewright etcd reconcile"),
-            &[],
-        );
-    }
     let configured = arguments(&stored["apiServer"]);
     for name in [ENCRYPTION_ARGUMENT, "etcd-prefix"] {
         if let Some(value) = api_server.argument(name).filter(|value| !configured.contains(&(name, value))) {
@@ -130,29 +115,22 @@ fn arguments(component: &Value) -> Vec<(&str, &str)> {
     }
 }
 
-/// Whether the stored version is neither this node's, nor that of another API server whose upgrade this node has to follow.
-/// The servers themselves are asked: after a restore, their Pods in etcd are as old as the configuration.
-pub async fn is_stored_version_stale(host: &dyn Observe, client: &Client, stored: &str) -> bool {
+/// Compares the stored version with those of the API servers.
+pub(super) async fn with_version(
+    host: &dyn Observe,
+    client: &Client,
+    stored: &KubernetesVersion,
+) -> Result<Option<Disagreement>, ApiError> {
     let own = Manifest::read(host, Component::KubeApiServer).ok().flatten().and_then(|it| it.version());
-    let (Some(own), Ok(stored)) = (own, stored.parse::<KubernetesVersion>()) else { return false };
-    let is_stored =
-        |version: &KubernetesVersion| !version.is_older_than(&stored) && !stored.is_older_than(version);
-    if is_stored(&own) {
-        return false;
-    }
-    for node in control_plane_nodes::list(client).await.unwrap_or_default() {
-        let Some(server) = administrator(host, Some(&local_url(&node.server))).await else { continue };
-        let told =
-            server.until(Deadline::after(SERVER_TIMEOUT)).get_raw("/version").await.unwrap_or_default();
-        if told["gitVersion"]
-            .as_str()
-            .and_then(|version| version.parse().ok())
-            .is_some_and(|version| is_stored(&version))
-        {
-            return false;
-        }
-    }
-    true
+    let Some(own) = own else { return Ok(None) };
+    let found = StoredVersion::observe(host, client, &own, stored).await?;
+    Ok(found.doubt().map(|doubt| Disagreement {
+        message: format!("the cluster configuration names v{stored}, which {doubt}"),
+        advice: found.advice(),
+        command: Some("kubewright etcd reconcile"),
+        is_failure: false,
+        arguments: Vec::new(),
+    }))
 }
 
 /// Compares the keys of this node's API server with those that a sample of Secrets in etcd needs.

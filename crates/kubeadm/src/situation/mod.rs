@@ -10,6 +10,7 @@ mod feature;
 mod operation;
 mod permit;
 mod services;
+mod stored_version;
 #[cfg(test)]
 mod tests;
 
@@ -23,7 +24,7 @@ use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::kube::lease::{OPERATION, TURN, holder_of};
 use cluster::kube::{Client, Connection};
 pub use condition::{Condition, ENCRYPTION_PLAN, Unfinished, on_host as unfinished_on_host, records};
-pub use disagreement::{Disagreement, is_stored_version_stale};
+pub use disagreement::Disagreement;
 pub use feature::{Feature, Owned, names};
 use host::Observe;
 use host::diagnostic::Explain;
@@ -31,6 +32,7 @@ pub use operation::{Operation, Row, Rule, Stops};
 pub use permit::Permit;
 use serde::{Deserialize, Serialize};
 pub use services::Launch;
+pub use stored_version::StoredVersion;
 use tokio::time::timeout;
 
 use crate::Context;
@@ -122,8 +124,12 @@ impl Situation {
         {
             self.stored_version =
                 stored["kubernetesVersion"].as_str().and_then(|version| version.parse().ok());
-            self.disagreements =
-                disagreement::with_configuration(context.host, &client, &stored).await.unwrap_or_default();
+            if let Some(version) = &self.stored_version {
+                let found = disagreement::with_version(context.host, &client, version).await;
+                self.disagreements.extend(found.map_err(|e| failures.push(e)).ok().flatten());
+            }
+            self.disagreements
+                .extend(disagreement::with_configuration(context.host, &stored).unwrap_or_default());
         }
         for (lease, words) in [(OPERATION, ""), (TURN, "a restart or a join of ")] {
             let found =

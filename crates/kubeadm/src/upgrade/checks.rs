@@ -3,6 +3,7 @@
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::addons::corefile_versions::Migration;
 use cluster::artifacts::static_pod::Component;
+use cluster::kube::{Deadline, Poll};
 
 use super::corefile;
 
@@ -22,7 +23,7 @@ use crate::observed::manifest::Manifest;
 use crate::observed::this_node;
 use crate::preflight::upgrade_check::UpgradeCheck;
 use crate::preflight::{PreflightError, run_checks};
-use crate::situation::is_stored_version_stale;
+use crate::situation::{SERVER_TIMEOUT, StoredVersion};
 use crate::{Difference, Event};
 
 impl Upgrade<'_> {
@@ -103,19 +104,26 @@ impl Upgrade<'_> {
         else {
             return Ok(());
         };
-        let is_older = stored.parse::<KubernetesVersion>().is_ok_and(|stored| stored.is_older_than(&own));
+        let older = stored.parse::<KubernetesVersion>().ok().filter(|stored| stored.is_older_than(&own));
         let follows = scope == Scope::Node && self.selection.includes("control-plane");
-        if !follows || !is_older || !is_stored_version_stale(context.host, &self.client, stored).await {
-            return Ok(());
-        }
+        let Some(older) = older.filter(|_| follows) else { return Ok(()) };
+        let observe = async || StoredVersion::observe(context.host, &self.client, &own, &older).await;
+        let version = Poll::patient().retry(Deadline::after(SERVER_TIMEOUT), observe).await;
+        let stage =
+            "cannot tell whether another API server runs the older version of the cluster configuration";
+        let version = version.map_err(|source| UpgradeError::Versions { phase: None, stage, source })?;
+        let Some(doubt) = version.doubt() else { return Ok(()) };
         let refuses = context.does(Difference::ChecksBeforeUpgrade)
             && !UpgradeCheck::Downgrade.is_named_in(&self.settings.ignored);
         let found = if refuses { gates::error } else { gates::warning };
         let message = format!(
-            "this node runs v{own}, and the cluster configuration takes it back to {stored}, which no API server runs"
+            "this node runs v{own}, and the cluster configuration takes it back to {stored}, which {doubt}"
         );
-        let finding =
-            found(UpgradeCheck::Downgrade, message, "store the running version: kubewright etcd reconcile");
+        let finding = found(
+            UpgradeCheck::Downgrade,
+            message,
+            &format!("{}: kubewright etcd reconcile", version.advice()),
+        );
         Ok(health::report_findings(context, vec![finding], &[])?)
     }
 

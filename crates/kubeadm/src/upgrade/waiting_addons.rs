@@ -10,7 +10,6 @@ use cluster::artifacts::static_pod::Component;
 use cluster::kube::{ApiError, Client, Deadline, Poll};
 use host::Observe;
 use serde_json::Value;
-use tokio::time::timeout;
 
 use super::steps::tell;
 use super::versions::image_version;
@@ -25,8 +24,6 @@ use crate::plan::{Plan, RunError, Step};
 /// The beginning of kubeadm's message if the other nodes cannot be listed.
 pub(super) const UNDETERMINED: &str =
     "failed to determine whether all the control plane instances have been upgraded";
-/// How long another node's API server may take to report its version.
-const VERSION_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an outdated mirror Pod may take to be replaced, if its server does not answer. It usually takes two seconds.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(6);
 
@@ -110,8 +107,7 @@ async fn nodes_behind(
 /// The version that the API server of a mirror Pod reports. `None` if it does not answer.
 async fn reported_version(api: &ApiAccess, host: &dyn Observe, pod: &Value) -> Option<String> {
     let client = api.client_of(host, &local_url(&control_plane_nodes::server(pod)?)).await.ok()?;
-    let answer = timeout(VERSION_TIMEOUT, client.get_raw("/version")).await.ok()?.ok()?;
-    Some(answer["gitVersion"].as_str()?.to_owned())
+    control_plane_nodes::reported_version(&client).await
 }
 
 #[cfg(test)]

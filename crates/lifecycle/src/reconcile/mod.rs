@@ -49,7 +49,7 @@ pub async fn reconcile(context: Context<'_>, keys: Option<&KeptKeys>) -> Result<
     // Rewriting may need webhooks, and so a cluster whose other parts are right.
     let rewritten = encryption::restore::reconcile(context, &run.permit, &saved).await;
     let rest = async {
-        let mut tasks = Vec::from_iter(settings::reconcile(context, &node).await?);
+        let mut tasks = Vec::from_iter(settings::reconcile(context, &node, follows_restore).await?);
         // The snapshot may be from before the binding, and this node's certificate from after it.
         patiently(async || kubelet_access::grant(&node.client).await).await?;
         let former_endpoint = before.as_ref().filter(|_| follows_restore).and_then(endpoint_in);

@@ -84,7 +84,12 @@ pub fn run_reconcile(command: &Command<'_>) -> Result<(), Failure> {
     if has_control_plane(command.context.host) {
         wait(backup::after_restore(command.context, RestoreKind::Reconciled))?;
     }
-    let text = format!("The cluster and this node fit each other.\n{}", text_of_tasks(&tasks));
+    let verdict = if tasks.is_empty() {
+        "The cluster and this node fit each other."
+    } else {
+        "The cluster is reconciled in part."
+    };
+    let text = format!("{verdict}\n{}", text_of_tasks(&tasks));
     command.report(&text, json!({ "result": "done", "tasks": report_of_tasks(&tasks) }));
     Ok(())
 }
