@@ -27,15 +27,20 @@ const PART: Flag =
     Flag { name: "--part", value: Some("TEXT"), help: "only the parts whose arguments begin with this" };
 const PROGRAM: Flag =
     Flag { help: "test this build of the present sources, wherever no failpoints are needed", ..BUILD };
+const FAILPOINTS: Flag =
+    Flag { name: "--failpoints", help: "test this build wherever failpoints are needed", ..BUILD };
 
-pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST, PART, PROGRAM], run)
+pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST, PART, PROGRAM, FAILPOINTS], run)
     .about("runs what has not passed with the present sources, and records it in tests/results")
     .takes("[CAMPAIGN]...")
     .example("--short");
 
 fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let (mut plans, progress, mut failed) = (Plan::read()?, Progress::begin(), Vec::new());
-    let given = arguments.text(PROGRAM.name).map(|path| copy_aside(Path::new(path))).transpose()?;
+    let given = |flag: &Flag, has_failpoints| {
+        arguments.text(flag.name).map(|path| copy_aside(Path::new(path), has_failpoints)).transpose()
+    };
+    let (plain, with_failpoints) = (given(&PROGRAM, false)?, given(&FAILPOINTS, true)?);
     // Once a build has replaced this file, the kernel no longer tells its path.
     let xtask =
         std::env::current_exe().map_err(|source| Error::File { path: "/proc/self/exe".into(), source })?;
@@ -56,8 +61,10 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             if arguments.has(LIST.name) {
                 continue;
             }
+            let needs_failpoints = plan.needs_failpoints(&part);
+            let given = if needs_failpoints { &with_failpoints } else { &plain };
             let program = require_committed(&sources)
-                .and_then(|()| program_for(campaign, given.as_deref(), plan.needs_failpoints(&part)));
+                .and_then(|()| program_for(campaign, given.as_deref(), needs_failpoints));
             let Ok(program) = program.inspect_err(report) else {
                 failed.push(line);
                 continue;
@@ -104,17 +111,22 @@ fn program_for(
     given: Option<&Path>,
     needs_failpoints: bool,
 ) -> Result<Option<PathBuf>, Error> {
+    let features: &[&str] = if needs_failpoints { &["failpoints"] } else { &[] };
     let build = || match given {
-        _ if needs_failpoints => copy_aside(&build::for_this_machine(&["failpoints"])?),
         Some(program) => Ok(program.into()),
-        None => copy_aside(&build::for_this_machine(&[])?),
+        None => copy_aside(&build::for_this_machine(features)?, needs_failpoints),
     };
     campaign.accepts(&format!("{} FILE", PROGRAM.name)).then(build).transpose()
 }
 
 /// Copies a build of the present sources to a place of its own, because some campaigns build the packages again.
-fn copy_aside(program: &Path) -> Result<PathBuf, Error> {
-    let BuildIdentity { commit, sha256, .. } = BuildIdentity::of(program)?;
+fn copy_aside(program: &Path, needs_failpoints: bool) -> Result<PathBuf, Error> {
+    let BuildIdentity { commit, sha256, failpoints } = BuildIdentity::of(program)?;
+    expect(
+        "the binary of --failpoints has that feature, and that of --program does not",
+        failpoints == needs_failpoints,
+        &program.display().to_string(),
+    )?;
     expect(
         "the binary was built from the committed sources of this checkout",
         build::is_same_program(&[&commit]),
