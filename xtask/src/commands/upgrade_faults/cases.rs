@@ -20,7 +20,7 @@ pub const FAULTS: &[Fault] = &[
     Fault {
         name: "kube-apiserver exits again and again",
         inject: "mkdir -p /root/patches && echo '[{\"op\":\"add\",\"path\":\"/spec/containers/0/command/-\",\"value\":\
-                 \"--encryption-provider-config=/nowhere\"}]' >/root/patches/kube-apiserver+json.json",
+                 \"--audit-policy-file=/nowhere\"}]' >/root/patches/kube-apiserver+json.json",
         repair: "rm -r /root/patches",
         flags: PATCHES,
         says: &["kube-apiserver", "/nowhere"],
