@@ -131,7 +131,7 @@ fn candidates(host: &dyn Observe, image: &str, images: impl Iterator<Item = Stri
 }
 
 /// Runs a candidate to check that it exists and is of the right series. `None` if the kubelet may have killed each
-/// attempt, as on a slow node.
+/// attempt, or deleted its log, as on a slow node.
 async fn works(
     host: &dyn Host,
     runtime: &Runtime,
@@ -141,10 +141,8 @@ async fn works(
     let program = candidate.run(&["version".to_owned()], Vec::new(), Vec::new());
     let outcome = trial::try_once(host, runtime, &program, site.cgroup_driver).await?;
     let works = match outcome {
-        TrialResult::Done(log) => {
-            let told = trial::read_log(host, &log, told_version).await;
-            Some(is_of_series(version(&site.image()), told))
-        }
+        TrialResult::Done(lines) if lines.is_empty() => None,
+        TrialResult::Done(lines) => Some(is_of_series(version(&site.image()), told_version(&lines))),
         TrialResult::Refused(_) => Some(false),
         TrialResult::Unclear => None,
     };
@@ -157,9 +155,9 @@ fn is_of_series(etcd: Option<Version>, utility: Option<Version>) -> bool {
     etcd.zip(utility).is_none_or(|(etcd, utility)| etcd.series == utility.series)
 }
 
-/// Parses a line such as `etcdutl version: 3.6.5`.
-fn told_version(lines: &[&str]) -> Option<Version> {
-    lines.iter().find_map(|line| parse(line.strip_prefix("etcdutl version: ")?.trim()))
+/// Parses the last line such as `etcdutl version: 3.6.5`. An interrupted run may have left earlier ones.
+fn told_version(lines: &[String]) -> Option<Version> {
+    lines.iter().rev().find_map(|line| parse(line.strip_prefix("etcdutl version: ")?.trim()))
 }
 
 /// The host's `etcdutl`, from a bundle or installed by the administrator.
@@ -290,7 +288,7 @@ mod tests {
             (program.command, program.sees),
             (vec!["/b".into(), "version".into()], vec!["/b".into(), "/c".into()])
         );
-        let told = told_version(&["etcdutl version: 3.6.8", "API version: 3.6"]);
+        let told = told_version(&["etcdutl version: 3.6.8".into(), "API version: 3.6".into()]);
         assert_eq!(told, Some(Version { series: (3, 6), patch: 8 }));
         assert!(is_of_series(version(OLD), told));
         assert!(!is_of_series(version("registry.k8s.io/etcd:3.5.21-0"), told));

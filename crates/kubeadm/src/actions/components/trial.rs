@@ -3,12 +3,12 @@
 //! A component parses all arguments before it prints its version. A removed or misspelled argument, or an image for another
 //! architecture, therefore shows before anything is stopped.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use cluster::kube::{Deadline, Poll};
 use cri::{CgroupDriver, Limits, Program, Runtime};
-use host::Host;
+use host::{Host, Observe};
 use serde_json::Value;
 
 use crate::actions::error::ChangeError;
@@ -50,27 +50,24 @@ pub(crate) async fn perform(
     trial: &Trial,
     reporter: &dyn Reporter,
 ) -> Result<(), ChangeError> {
-    let runtime = Runtime::connect(&trial.cri_socket, Limits::default()).await;
-    let findings = match runtime {
-        Ok(runtime) => find_refusals(host, &runtime, trial).await,
-        Err(e) => Err(e),
-    };
+    let mut findings = Vec::new();
     // Old runtimes do not report what a trial Pod needs. That the test cannot run is no reason to stop.
-    let findings = findings
-        .unwrap_or_else(|e| vec![warning(format!("could not test whether the components start: {e}"))]);
+    if let Err(e) = find_refusals(host, trial, &mut findings).await {
+        findings.push(warning(format!("could not test whether the components start: {e}")));
+    }
     let mut report = Report { findings, verification: None };
     report.ignore(&trial.ignored);
     report.warnings().for_each(|finding| reporter.event(&Event::Finding(finding.clone())));
     report.error().map_or(Ok(()), |error| Err(ChangeError::Preflight(error)))
 }
 
-/// Runs each component whose image is present.
+/// Runs each component whose image is present. What it has added to `findings` holds also after an error.
 async fn find_refusals(
     host: &dyn Host,
-    runtime: &Runtime,
     trial: &Trial,
-) -> Result<Vec<Finding>, cri::Error> {
-    let mut findings = Vec::new();
+    findings: &mut Vec<Finding>,
+) -> Result<(), cri::Error> {
+    let runtime = Runtime::connect(&trial.cri_socket, Limits::default()).await?;
     for (component, manifest) in &trial.manifests {
         let Some(program) = program(component, manifest) else { continue };
         // Some registries give images only to the kubelet, so the image may not be pulled yet.
@@ -80,11 +77,11 @@ async fn find_refusals(
             continue;
         }
         let driver = KubeletSettings::observe(host).cgroup_driver.or(trial.cgroup_driver);
-        let refusal = refusal(host, runtime, &program, driver).await?;
+        let refusal = refusal(host, &runtime, &program, driver).await?;
         findings.extend(refusal.map(|reason| finding(component, &reason, trial.remedy)));
     }
     clear(host);
-    Ok(findings)
+    Ok(())
 }
 
 /// Why a component does not start; `None` if it starts, or the result is unclear.
@@ -103,12 +100,23 @@ async fn refusal(
 /// The result of a short-lived container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TrialResult {
-    /// The container succeeded, and wrote this log file.
-    Done(PathBuf),
+    /// The container succeeded, and printed these lines. There are none if the runtime has kept no log in any attempt.
+    Done(Vec<String>),
     /// The container failed, for this reason.
     Refused(String),
     /// The kubelet may have stopped the container in every attempt.
     Unclear,
+}
+
+impl TrialResult {
+    /// The result of a container that has exited by itself.
+    fn of_exit(exit_code: i32, log: &str) -> Self {
+        let lines = said(log);
+        match exit_code {
+            0 => Self::Done(lines.into_iter().map(str::to_owned).collect()),
+            _ => Self::Refused(telling(&lines).unwrap_or_else(|| format!("it exited with {exit_code}"))),
+        }
+    }
 }
 
 /// Runs a program to completion, and retries if the kubelet interferes.
@@ -118,9 +126,12 @@ pub async fn try_once(
     program: &Program,
     driver: Option<CgroupDriver>,
 ) -> Result<TrialResult, cri::Error> {
-    let (begin, mut failures) = (Instant::now(), Vec::new());
+    let (begin, mut failures, mut without_log) = (Instant::now(), Vec::new(), None);
     for _ in 0..ATTEMPTS {
-        let workbench = runtime.workbench(POD, Path::new(LOGS), driver).await?;
+        let workbench = match runtime.workbench(POD, Path::new(LOGS), driver).await {
+            Ok(workbench) => workbench,
+            Err(e) => return without_log.ok_or(e),
+        };
         let ended = workbench.run(program, RUN_TIMEOUT).await;
         // A container cannot start in a Pod that the kubelet has stopped, which says nothing about the program.
         let is_disturbed = ended.is_err() && workbench.is_stopped().await.unwrap_or_default();
@@ -128,19 +139,18 @@ pub async fn try_once(
         let _ = workbench.remove().await;
         match ended {
             Ok(ended) if KILLED.contains(&ended.exit_code) => failures.clear(),
-            Ok(ended) if ended.exit_code == 0 => return Ok(TrialResult::Done(ended.log)),
-            Ok(ended) => {
-                let said = last_words(host, &ended.log).await;
-                return Ok(TrialResult::Refused(
-                    said.unwrap_or_else(|| format!("it exited with {}", ended.exit_code)),
-                ));
-            }
+            Ok(ended) => match read_log(host, &ended.log).await {
+                Some(log) => return Ok(TrialResult::of_exit(ended.exit_code, &log)),
+                // A kubelet that notices the exit of a container that it does not know deletes its log.
+                None => without_log = Some(TrialResult::of_exit(ended.exit_code, "")),
+            },
             Err(_) if is_disturbed => {}
             Err(e) => failures.push(e.to_string()),
         }
     }
     let is_certain = !may_be_housekeeping(failures.len(), begin.elapsed());
-    Ok(failures.pop().filter(|_| is_certain).map_or(TrialResult::Unclear, TrialResult::Refused))
+    let failure = failures.pop().filter(|_| is_certain).map(TrialResult::Refused);
+    Ok(without_log.or(failure).unwrap_or(TrialResult::Unclear))
 }
 
 /// Whether the kubelet can have caused so many failed starts in this time. A Pod that it is still stopping looks
@@ -154,20 +164,15 @@ pub fn clear(host: &dyn Host) {
     let _ = host.remove_tree(Path::new(LOGS), host::KeepTop::Remove);
 }
 
-/// The last meaningful lines of a program's log.
-async fn last_words(host: &dyn Host, log: &Path) -> Option<String> {
-    read_log(host, log, telling).await
-}
-
-/// Searches a program's log with `find`. Retries for a moment, because the runtime may still be writing the log.
-pub async fn read_log<T>(host: &dyn Host, log: &Path, find: impl Fn(&[&str]) -> Option<T>) -> Option<T> {
+/// Reads a program's log; `None` if it is gone or unreadable. Waits a moment while it is empty, because the runtime may
+/// still be writing it.
+async fn read_log(host: &dyn Observe, log: &Path) -> Option<String> {
     let deadline = Deadline::after(LOG_TIMEOUT);
     let mut poll = Poll::local();
     loop {
-        let log = host.read(log).ok().flatten().unwrap_or_default();
-        let found = find(&said(&String::from_utf8_lossy(&log)));
-        if found.is_some() || !poll.pause(deadline).await {
-            return found;
+        let content = host.read(log).ok()??;
+        if !content.is_empty() || !poll.pause(deadline).await {
+            return Some(String::from_utf8_lossy(&content).into_owned());
         }
     }
 }
@@ -198,6 +203,17 @@ fn warning(message: String) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testbed::fake_host::FakeHost;
+
+    #[tokio::test]
+    async fn a_deleted_log_is_not_taken_for_an_empty_one() {
+        let mut host = FakeHost::ready();
+        host.file("/kept.log", "2026-12-17T10:00:00Z stderr F Error: unknown flag: --gone\n");
+        assert_eq!(read_log(&host, Path::new("/deleted.log")).await, None);
+        let log = read_log(&host, Path::new("/kept.log")).await.unwrap();
+        assert_eq!(TrialResult::of_exit(1, &log), TrialResult::Refused("Error: unknown flag: --gone".into()));
+        assert_eq!(TrialResult::of_exit(1, ""), TrialResult::Refused("it exited with 1".into()));
+    }
 
     #[test]
     fn a_component_is_asked_for_its_version_with_all_its_arguments() {
