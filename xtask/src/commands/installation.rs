@@ -63,8 +63,12 @@ const SYSTEMS: [System; 3] = [
     },
 ];
 
-const LINTERS: &[Package] =
-    &[Package { name: "lintian", file: "lintian" }, Package { name: "rpmlint", file: "rpmlint" }];
+/// rpmlint runs `rpm`, which Debian's package only recommends.
+const LINTERS: &[Package] = &[
+    Package { name: "lintian", file: "lintian" },
+    Package { name: "rpmlint", file: "rpmlint" },
+    Package { name: "rpm", file: "rpm" },
+];
 const BUNDLE: &str = "/root/node.bundle";
 const PREPARE: &str = "kubewright node prepare --bundle /root/node.bundle --pod-range 10.244.0.0/24";
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl wait --for=condition=Ready node --all --timeout=300s";
