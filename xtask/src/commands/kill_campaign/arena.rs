@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
-use dev::cluster::kubeadm_config::PATH;
+use dev::cluster::kubeadm_config::{Init, PATH, render_init};
 use dev::cluster::{Cluster, ClusterError, ClusterSpec, JoinTicket, Kubeadm};
 use dev::components::ComponentSet;
-use dev::machine::{Lab, Machine, MachineCommand, Stage};
+use dev::machine::{Lab, Machine, MachineCommand, Oddities, Stage};
 
 use crate::error::Error;
 use crate::fixture::Removal;
@@ -89,6 +89,8 @@ pub struct Arena<'a> {
     sequel: Sequel,
     /// The credentials for `join`.
     ticket: Option<JoinTicket>,
+    /// The host as it was at the start. Its free disk space changes, but all rounds must get the same configuration.
+    oddities: Oddities,
     _removal: Removal,
 }
 
@@ -124,7 +126,8 @@ impl<'a> Arena<'a> {
                 ticket = Some(cluster.join_ticket(operation == Operation::ControlPlaneJoin)?);
             }
         }
-        Ok(Self { lab, set, spec, operation, sequel, ticket, _removal: removal })
+        let oddities = Oddities::observe(&lab.dirs().state).map_err(ClusterError::from)?;
+        Ok(Self { lab, set, spec, operation, sequel, ticket, oddities, _removal: removal })
     }
 
     /// Returns the machines for a round, in their state before the operation.
@@ -133,7 +136,13 @@ impl<'a> Arena<'a> {
         if self.operation == Operation::Init {
             let cluster = Cluster::up_anew(lab, set, spec, &mut |_: &str| {})?;
             let machine = cluster.first()?.clone();
-            machine.write_file(PATH, cluster.init_config()?.as_bytes(), 0o600)?;
+            let config = render_init(&Init {
+                machine: machine.identity(),
+                version: &set.version,
+                families: spec.families,
+                oddities: &self.oddities,
+            });
+            machine.write_file(PATH, config.as_bytes(), 0o600)?;
             return Ok(Round { cluster, machine, operation: self.operation });
         }
         // The lab has not recorded the joining machine as a member, so `up` recreates it.
