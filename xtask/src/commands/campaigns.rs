@@ -141,7 +141,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("test machines do what they promise")
         .example("--virtual trixie"),
     Command::campaign("machines", machines_campaign::FLAGS, machines_campaign::run)
-        .about("a killed `up` leaves nothing behind after `down`")
+        .about("a killed `up` leaves nothing behind after `down`; it compares the whole host, so run nothing beside it")
         .example("--kills 4"),
     Command::campaign("emulated", emulated::FLAGS, emulated::run)
         .about("unit tests pass on an emulated 32-bit processor"),
