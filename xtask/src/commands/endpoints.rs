@@ -109,7 +109,13 @@ fn provide_formerly(cluster: &Cluster<'_>) -> Result<String, Error> {
         }
         machine.command(&["sh", "-c", START_FORMER]).succeed()?;
     }
-    Ok(format!("{shared}:7443"))
+    // keepalived listens for other routers for some seconds before it takes the address.
+    let endpoint = format!("{shared}:7443");
+    let server = format!("--server=https://{endpoint}");
+    eventually(STEP_TIMEOUT, || {
+        kubectl(first, &[&server, "--tls-server-name=kubernetes", "get", "--raw=/livez"])
+    })?;
+    Ok(endpoint)
 }
 
 /// Replaces the first release's proxy with this release's, one node at a time.
