@@ -8,6 +8,7 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use dev::cluster::kubeadm_config::API_PORT;
 use dev::cluster::{Cluster, ClusterError, ClusterSpec, Endpoint, EtcdMember, KUBEWRIGHT, Kubeadm, Role};
 use dev::machine::Machine;
 
@@ -111,10 +112,7 @@ fn provide_formerly(cluster: &Cluster<'_>) -> Result<String, Error> {
     }
     // keepalived listens for other routers for some seconds before it takes the address.
     let endpoint = format!("{shared}:7443");
-    let server = format!("--server=https://{endpoint}");
-    eventually(STEP_TIMEOUT, || {
-        kubectl(first, &[&server, "--tls-server-name=kubernetes", "get", "--raw=/livez"])
-    })?;
+    wait_for_api_server(first, &endpoint)?;
     Ok(endpoint)
 }
 
@@ -206,13 +204,15 @@ fn lose_each(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) -> Re
         let begin = Instant::now();
         cluster.claim().start(machine).map_err(ClusterError::from)?;
         wait_for_members(other, machines.len())?;
+        // The Node stays Ready during so short a loss, so only the API server can tell that it is back.
+        wait_for_api_server(machine, &format!("{}:{API_PORT}", machine.addresses().v4))?;
         cluster.wait_for_nodes(STEP_TIMEOUT)?;
         let back = seconds(begin);
         let writes = writer.stop()?;
         check_refused(&writes.refused)?;
         within(writes.outage)?;
         let text = format!(
-            "{}. The machine starts again: after {back}, its node is Ready and its etcd member votes",
+            "{}. The machine starts again: after {back}, its API server is ready and its etcd member votes",
             outage(writes.outage)
         );
         story.tell(
@@ -349,6 +349,13 @@ fn check_members(cluster: &Cluster<'_>, machine: &Machine, wanted: usize) -> Res
     let members = members(machine)?;
     let voters = members.iter().filter(|member| member.votes()).count();
     expect(&format!("{} has {wanted} voters", cluster.spec().name), voters == wanted, &format!("{members:?}"))
+}
+
+/// Waits until `machine` reaches a ready API server at this host and port.
+fn wait_for_api_server(machine: &Machine, address: &str) -> Result<(), Error> {
+    let server = format!("--server=https://{address}");
+    let arguments = [&server, "--tls-server-name=kubernetes", "get", "--raw=/readyz"];
+    eventually(STEP_TIMEOUT, || kubectl(machine, &arguments)).map(drop)
 }
 
 /// Waits until `machine` sees all etcd members healthy and voting.
