@@ -36,8 +36,9 @@ pub(super) struct Pace {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Ready,
-    /// The server is not ready, or its machine is up but refuses the connection.
     NotReady,
+    /// The machine is up but refuses the connection, or the server has not loaded its roles yet.
+    Starting,
     /// The connection was closed since the last check, which says nothing about the server.
     Closed,
     Silent,
@@ -58,6 +59,9 @@ pub(super) async fn follow(backend: Rc<Backend>, pace: Rc<Cell<Pace>>, tls: TlsC
             Outcome::Closed => continue,
             Outcome::Ready => State::Ready,
             Outcome::Failed(_) | Outcome::Silent if silences > 1 => State::Silent,
+            Outcome::Starting => State::Starting,
+            // A starting server may also be too slow to answer, so only readiness ends this state.
+            _ if former >= Some(State::Starting) => State::Starting,
             Outcome::NotReady | Outcome::Failed(_) | Outcome::Silent => State::NotReady,
         };
         backend.note(state);
@@ -101,7 +105,7 @@ async fn pause(length: Duration, backend: &Backend, kept: &mut Option<Unproven>)
 pub(super) async fn look(server: &Server, patience: Duration, tls: &TlsConnector) -> State {
     match ask(server, patience, tls, &mut None).await {
         Outcome::Ready => State::Ready,
-        Outcome::NotReady => State::NotReady,
+        Outcome::NotReady | Outcome::Starting => State::NotReady,
         Outcome::Closed | Outcome::Failed(_) | Outcome::Silent => State::Silent,
     }
 }
@@ -119,16 +123,16 @@ async fn ask(
             match timeout(patience, connect_unproven(tls, &host, port)).await {
                 Ok(Ok(connection)) => (connection, true),
                 // The machine is up, and has already closed the connections of the server that is gone.
-                Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => return Outcome::NotReady,
+                Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => return Outcome::Starting,
                 Ok(Err(e)) => return Outcome::Failed(e.kind()),
                 Err(_) => return Outcome::Silent,
             }
         }
     };
-    match timeout(patience, is_ready(&mut connection)).await {
-        Ok(Ok((is_ready, is_whole))) => {
+    match timeout(patience, check(&mut connection)).await {
+        Ok(Ok((outcome, is_whole))) => {
             *kept = is_whole.then_some(connection);
-            if is_ready { Outcome::Ready } else { Outcome::NotReady }
+            outcome
         }
         // The TLS handshake succeeded, so the server is alive. Without etcd it takes long to report that it
         // is not ready.
@@ -138,8 +142,8 @@ async fn ask(
     }
 }
 
-/// Whether the server is ready, and whether the connection can be reused.
-async fn is_ready(connection: &mut Unproven) -> io::Result<(bool, bool)> {
+/// What the server answers, and whether the connection can be reused.
+async fn check(connection: &mut Unproven) -> io::Result<(Outcome, bool)> {
     connection.write_all(QUESTION).await?;
     connection.flush().await?;
     let mut answer = Vec::with_capacity(1024);
@@ -157,24 +161,30 @@ async fn is_ready(connection: &mut Unproven) -> io::Result<(bool, bool)> {
 ///
 /// 401 counts as ready, because a server without anonymous access returns it in any state. 403 comes from a
 /// starting server that has not loaded its roles yet and would refuse every client.
-fn parse(answer: &[u8]) -> Option<(bool, bool)> {
+fn parse(answer: &[u8]) -> Option<(Outcome, bool)> {
     let end = answer.windows(4).position(|window| window == b"\r\n\r\n");
-    let Some(end) = end else { return (answer.len() > MAX_RESPONSE_SIZE).then_some((false, false)) };
+    let Some(end) = end else {
+        return (answer.len() > MAX_RESPONSE_SIZE).then_some((Outcome::NotReady, false));
+    };
     let head = String::from_utf8_lossy(&answer[..end]);
     let status = head.lines().next().and_then(|line| line.split(' ').nth(1));
-    let is_ready = matches!(status, Some("200" | "401"));
+    let outcome = match status {
+        Some("200" | "401") => Outcome::Ready,
+        Some("403") => Outcome::Starting,
+        _ => Outcome::NotReady,
+    };
     let header = |wanted: &str| {
         let mut headers = head.lines().filter_map(|line| line.split_once(':'));
         headers.find(|(name, _)| name.eq_ignore_ascii_case(wanted)).map(|(_, value)| value.trim())
     };
     let length = header("content-length").and_then(|value| value.parse::<usize>().ok());
     match length.filter(|length| *length <= MAX_RESPONSE_SIZE) {
-        Some(length) => (answer.len() - end - 4 >= length).then_some((is_ready, true)),
+        Some(length) => (answer.len() - end - 4 >= length).then_some((outcome, true)),
         // A server that is not ready lists all its checks, and sends more than 2 KiB in chunks.
         None if header("transfer-encoding") == Some("chunked") && answer.len() <= MAX_RESPONSE_SIZE => {
-            answer.ends_with(b"\r\n0\r\n\r\n").then_some((is_ready, true))
+            answer.ends_with(b"\r\n0\r\n\r\n").then_some((outcome, true))
         }
-        None => Some((is_ready, false)),
+        None => Some((outcome, false)),
     }
 }
 

@@ -36,6 +36,9 @@ pub enum State {
     Ready,
     /// Existing connections are kept.
     NotReady,
+    /// The server was down and has not been ready since. Until it has loaded its roles, it answers 403, which clients
+    /// do not retry. Existing connections are kept.
+    Starting,
     /// Existing connections are closed.
     Silent,
 }
@@ -45,6 +48,7 @@ impl fmt::Display for State {
         f.write_str(match self {
             Self::Ready => "ready",
             Self::NotReady => "not ready",
+            Self::Starting => "stopped or starting",
             Self::Silent => "does not respond",
         })
     }

@@ -104,7 +104,7 @@ fn a_server_says_whether_it_is_ready_over_one_connection() {
             ("500 Internal Server Error", State::NotReady),
             ("401 Unauthorized", State::Ready),
             ("503 Service Unavailable", State::NotReady),
-            ("403 Forbidden", State::NotReady),
+            ("403 Forbidden", State::Starting),
         ] {
             api.mood.set(Mood::Says(status));
             becomes(&backend, state).await;
@@ -134,6 +134,21 @@ fn one_that_is_silent_twice_is_gone_and_one_that_greets_is_not() {
 }
 
 #[test]
+fn a_server_that_was_down_is_starting_until_it_is_ready() {
+    on_one_thread(async {
+        let (api, backend) = ApiServer::start(PACE).await;
+        api.mood.set(Mood::Stopped);
+        becomes(&backend, State::Silent).await;
+        api.mood.set(Mood::Says("500 Internal Server Error"));
+        becomes(&backend, State::Starting).await;
+        api.mood.set(Mood::Says("200 OK"));
+        becomes(&backend, State::Ready).await;
+        api.mood.set(Mood::Says("500 Internal Server Error"));
+        becomes(&backend, State::NotReady).await;
+    });
+}
+
+#[test]
 fn the_relay_gets_a_check_before_the_interval_is_over() {
     on_one_thread(async {
         let (api, backend) = ApiServer::start(RARELY).await;
@@ -153,7 +168,7 @@ fn a_restart_between_two_checks_is_noticed() {
         becomes(&backend, State::Ready).await;
         api.mood.set(Mood::Says("403 Forbidden"));
         api.restart.notify_one();
-        becomes(&backend, State::NotReady).await;
+        becomes(&backend, State::Starting).await;
         eventually("the check has a new connection", || api.connections.get() == 2).await;
     });
 }
@@ -166,31 +181,31 @@ fn where_nobody_listens_connections_stay() {
         let backend = Backend::new(Target { server, is_far: false });
         backend.note(State::Ready);
         spawn_local(follow(Rc::clone(&backend), Rc::new(Cell::new(PACE)), unproven().unwrap(), |_| ()));
-        becomes(&backend, State::NotReady).await;
+        becomes(&backend, State::Starting).await;
         sleep(PACE.every * 4).await;
-        assert_eq!(backend.state(), State::NotReady);
+        assert_eq!(backend.state(), State::Starting);
     });
 }
 
 #[test]
 fn an_answer_is_read_to_its_end() {
-    let check = |answer: &str, expected: Option<(bool, bool)>| {
+    let check = |answer: &str, expected: Option<(Outcome, bool)>| {
         assert_eq!(parse(answer.as_bytes()), expected, "{answer}");
     };
-    check("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok", Some((true, true)));
+    check("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok", Some((Outcome::Ready, true)));
     check("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\no", None);
     check("HTTP/1.1 200 OK\r\nContent-Le", None);
-    check("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n", Some((false, true)));
-    check("HTTP/1.1 401 Unauthorized\r\nContent-Length: 0\r\n\r\n", Some((true, true)));
-    check("HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n", Some((false, true)));
+    check("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n", Some((Outcome::Starting, true)));
+    check("HTTP/1.1 401 Unauthorized\r\nContent-Length: 0\r\n\r\n", Some((Outcome::Ready, true)));
+    check("HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n", Some((Outcome::NotReady, true)));
     let chunked = "HTTP/1.1 500 Internal Server Error\r\nTransfer-Encoding: chunked\r\n\r\n";
     check(chunked, None);
     check(&format!("{chunked}2\r\nno\r\n"), None);
-    check(&format!("{chunked}2\r\nno\r\n0\r\n\r\n"), Some((false, true)));
-    check(&format!("{chunked}{}", "x".repeat(MAX_RESPONSE_SIZE)), Some((false, false)));
-    check("HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n", Some((true, false)));
-    check("\r\n\r\n", Some((false, false)));
-    check(&"x".repeat(MAX_RESPONSE_SIZE + 1), Some((false, false)));
+    check(&format!("{chunked}2\r\nno\r\n0\r\n\r\n"), Some((Outcome::NotReady, true)));
+    check(&format!("{chunked}{}", "x".repeat(MAX_RESPONSE_SIZE)), Some((Outcome::NotReady, false)));
+    check("HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n", Some((Outcome::Ready, false)));
+    check("\r\n\r\n", Some((Outcome::NotReady, false)));
+    check(&"x".repeat(MAX_RESPONSE_SIZE + 1), Some((Outcome::NotReady, false)));
 }
 
 #[test]

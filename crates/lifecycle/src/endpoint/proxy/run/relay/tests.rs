@@ -110,6 +110,20 @@ fn if_none_is_ready_all_are_tried() {
 }
 
 #[test]
+fn a_server_that_has_lost_its_readiness_comes_before_a_starting_one() {
+    on_one_thread(async {
+        let starting = backend(b'a', State::Starting).await;
+        let running = Backend::new(Target { server: named_server(b'b').await, is_far: true });
+        running.note(State::NotReady);
+        let proxy = proxy(&[starting, running.clone()]).await;
+        let connections = [connect(proxy).await, connect(proxy).await];
+        assert!(connections.iter().all(|(_, name)| *name == Some(b'b')));
+        running.note(State::Silent);
+        assert_eq!(connect(proxy).await.1, Some(b'a'));
+    });
+}
+
+#[test]
 fn servers_of_other_zones_come_last() {
     on_one_thread(async {
         let near = backend(b'a', State::Ready).await;
