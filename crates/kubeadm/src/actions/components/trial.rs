@@ -77,24 +77,10 @@ async fn find_refusals(
             continue;
         }
         let driver = KubeletSettings::observe(host).cgroup_driver.or(trial.cgroup_driver);
-        let refusal = refusal(host, &runtime, &program, driver).await?;
-        findings.extend(refusal.map(|reason| finding(component, &reason, trial.remedy)));
+        findings.extend(try_once(host, &runtime, &program, driver).await?.finding(component, trial.remedy));
     }
     clear(host);
     Ok(())
-}
-
-/// Why a component does not start; `None` if it starts, or the result is unclear.
-async fn refusal(
-    host: &dyn Host,
-    runtime: &Runtime,
-    program: &Program,
-    driver: Option<CgroupDriver>,
-) -> Result<Option<String>, cri::Error> {
-    Ok(match try_once(host, runtime, program, driver).await? {
-        TrialResult::Refused(reason) => Some(reason),
-        TrialResult::Done(_) | TrialResult::Unclear => None,
-    })
 }
 
 /// The result of a short-lived container.
@@ -115,6 +101,17 @@ impl TrialResult {
         match exit_code {
             0 => Self::Done(lines.into_iter().map(str::to_owned).collect()),
             _ => Self::Refused(telling(&lines).unwrap_or_else(|| format!("it exited with {exit_code}"))),
+        }
+    }
+
+    /// What the user must know about the trial of a component; `None` only if it was seen to start.
+    fn finding(&self, component: &str, remedy: &str) -> Option<Finding> {
+        match self {
+            Self::Done(_) => None,
+            Self::Refused(reason) => Some(refusal(component, reason, remedy)),
+            Self::Unclear => Some(warning(format!(
+                "could not test whether {component} starts: none of {ATTEMPTS} attempts ran to its end"
+            ))),
         }
     }
 }
@@ -191,7 +188,7 @@ fn program(component: &str, manifest: &str) -> Option<Program> {
     })
 }
 
-fn finding(component: &str, reason: &str, remedy: &str) -> Finding {
+fn refusal(component: &str, reason: &str, remedy: &str) -> Finding {
     let message = format!("{component} does not start with its arguments: {reason}");
     Finding { remedy: Some(remedy.into()), ..UpgradeCheck::ComponentArguments.kind().finding(message) }
 }
@@ -213,6 +210,14 @@ mod tests {
         let log = read_log(&host, Path::new("/kept.log")).await.unwrap();
         assert_eq!(TrialResult::of_exit(1, &log), TrialResult::Refused("Error: unknown flag: --gone".into()));
         assert_eq!(TrialResult::of_exit(1, ""), TrialResult::Refused("it exited with 1".into()));
+    }
+
+    #[test]
+    fn only_a_trial_that_succeeded_has_no_finding() {
+        let severity = |result: TrialResult| result.finding("etcd", "remove it").map(|it| it.severity);
+        assert_eq!(severity(TrialResult::Done(Vec::new())), None);
+        assert_eq!(severity(TrialResult::Unclear), Some(Severity::Warning));
+        assert_eq!(severity(TrialResult::Refused("unknown flag".into())), Some(Severity::Error));
     }
 
     #[test]
