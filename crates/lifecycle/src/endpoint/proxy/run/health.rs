@@ -39,6 +39,8 @@ enum Outcome {
     NotReady,
     /// The machine is up but refuses the connection, or the server has not loaded its roles yet.
     Starting,
+    /// The server completes the TLS handshake, but does not answer in time.
+    Slow,
     /// The connection was closed since the last check, which says nothing about the server.
     Closed,
     Silent,
@@ -59,10 +61,11 @@ pub(super) async fn follow(backend: Rc<Backend>, pace: Rc<Cell<Pace>>, tls: TlsC
             Outcome::Closed => continue,
             Outcome::Ready => State::Ready,
             Outcome::Failed(_) | Outcome::Silent if silences > 1 => State::Silent,
+            Outcome::NotReady => State::NotReady,
             Outcome::Starting => State::Starting,
-            // A starting server may also be too slow to answer, so only readiness ends this state.
-            _ if former >= Some(State::Starting) => State::Starting,
-            Outcome::NotReady | Outcome::Failed(_) | Outcome::Silent => State::NotReady,
+            // Only an answer shows that a server has loaded its roles.
+            _ if former == Some(State::Starting) => State::Starting,
+            Outcome::Slow | Outcome::Failed(_) | Outcome::Silent => State::NotReady,
         };
         backend.note(state);
         let is_news = former.replace(state) != Some(state);
@@ -105,7 +108,7 @@ async fn pause(length: Duration, backend: &Backend, kept: &mut Option<Unproven>)
 pub(super) async fn look(server: &Server, patience: Duration, tls: &TlsConnector) -> State {
     match ask(server, patience, tls, &mut None).await {
         Outcome::Ready => State::Ready,
-        Outcome::NotReady | Outcome::Starting => State::NotReady,
+        Outcome::NotReady | Outcome::Starting | Outcome::Slow => State::NotReady,
         Outcome::Closed | Outcome::Failed(_) | Outcome::Silent => State::Silent,
     }
 }
@@ -136,7 +139,7 @@ async fn ask(
         }
         // The TLS handshake succeeded, so the server is alive. Without etcd it takes long to report that it
         // is not ready.
-        _ if is_new => Outcome::NotReady,
+        _ if is_new => Outcome::Slow,
         Ok(Err(_)) => Outcome::Closed,
         Err(_) => Outcome::Silent,
     }

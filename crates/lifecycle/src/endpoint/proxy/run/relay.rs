@@ -36,8 +36,8 @@ pub enum State {
     Ready,
     /// Existing connections are kept.
     NotReady,
-    /// The server was down and has not been ready since. Until it has loaded its roles, it answers 403, which clients
-    /// do not retry. Existing connections are kept.
+    /// The server does not listen, or has not loaded its roles yet. Until then it answers 403, which clients do not
+    /// retry. Existing connections are kept.
     Starting,
     /// Existing connections are closed.
     Silent,

@@ -134,15 +134,16 @@ fn one_that_is_silent_twice_is_gone_and_one_that_greets_is_not() {
 }
 
 #[test]
-fn a_server_that_was_down_is_starting_until_it_is_ready() {
+fn a_server_is_starting_until_it_answers_otherwise() {
     on_one_thread(async {
         let (api, backend) = ApiServer::start(PACE).await;
-        api.mood.set(Mood::Stopped);
-        becomes(&backend, State::Silent).await;
-        api.mood.set(Mood::Says("500 Internal Server Error"));
+        api.mood.set(Mood::Says("403 Forbidden"));
         becomes(&backend, State::Starting).await;
-        api.mood.set(Mood::Says("200 OK"));
-        becomes(&backend, State::Ready).await;
+        api.mood.set(Mood::Hangs);
+        // Each check that times out is followed by a new connection.
+        let connections = api.connections.get();
+        eventually("two checks have timed out", || api.connections.get() >= connections + 2).await;
+        assert_eq!(backend.state(), State::Starting);
         api.mood.set(Mood::Says("500 Internal Server Error"));
         becomes(&backend, State::NotReady).await;
     });
