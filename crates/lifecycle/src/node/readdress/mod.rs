@@ -98,6 +98,17 @@ async fn connect(context: Context<'_>) -> Result<Client, ReaddressError> {
     Poll::shared().retry(api_deadline(&context), attempt).await
 }
 
+/// Repeats a change while the API server is unavailable, or another writer is faster.
+async fn change_config_maps<T>(
+    context: Context<'_>,
+    client: &Client,
+    change: impl AsyncFnMut(&Client) -> Result<T, ApiError>,
+) -> Result<T, ReaddressError> {
+    let is_final = |e: &ApiError| e.is_final() && !e.is_conflict();
+    let changed = client.persist(api_deadline(&context), Poll::shared(), is_final, change).await;
+    changed.map_err(ReaddressError::unconfirmed("the cluster's ConfigMaps cannot be changed"))
+}
+
 /// A move that has begun. Each stage may be repeated, and does nothing once it is complete.
 pub struct Move<'a> {
     context: Context<'a>,
@@ -236,8 +247,7 @@ impl<'a> Move<'a> {
             self.wait_for_control_plane().await?;
         }
         let (found, client) = (NodeAddresses::observe(host).await?, connect(context).await?);
-        let (Relocation { run, moves, address }, name) =
-            (&self.note.relocation, this_node::name_without_server(host));
+        let Relocation { run, moves, .. } = &self.note.relocation;
         let mut of_others = Vec::new();
         if has_control_plane {
             // Another node of this run may have changed the objects already.
@@ -249,21 +259,9 @@ impl<'a> Move<'a> {
                 .map(|edits| edits.into_iter().filter(|edit| !is_moved(edit)).collect());
             let follow = async |client: &_| {
                 endpoint::follow_moves(client, moves, run).await?;
-                if address.is_some() {
-                    forget_addresses(client, &name).await?;
-                }
                 objects::of_others(client, moves).await
             };
-            let followed = client
-                .persist(
-                    api_deadline(&context),
-                    Poll::shared(),
-                    |e: &ApiError| e.is_final() && !e.is_conflict(),
-                    follow,
-                )
-                .await;
-            of_others = followed
-                .map_err(ReaddressError::unconfirmed("the cluster's ConfigMaps cannot be changed"))?;
+            of_others = change_config_maps(context, &client, follow).await?;
             own_changes::end(context, edits_of_others).await;
         } else {
             let noted = endpoint::note_moved_endpoint(context, &client, moves).await;
@@ -274,6 +272,12 @@ impl<'a> Move<'a> {
             // The node has another address to move, or has only followed so far.
             Some(lost) => context
                 .tell(Event::warning(format!("this host has also lost {lost}, which its node still uses"))),
+        }
+        // Until the Node has its new address, the approver would record the former one again.
+        if has_control_plane && self.note.relocation.address.is_some() {
+            let name = this_node::name_without_server(host);
+            change_config_maps(context, &client, async |client| forget_addresses(client, &name).await)
+                .await?;
         }
         self.note.reach(context, Stage::Moved)?;
         Ok(of_others)
