@@ -6,6 +6,7 @@ use serde::Deserialize;
 
 use super::records::Record;
 use super::{in_tree, read_toml, verdicts};
+use crate::commands::all::has_passed_whole;
 use crate::commands::together::Scenario;
 use crate::error::Error;
 
@@ -31,7 +32,7 @@ pub fn render() -> Result<String, Error> {
                         it.arguments.is_empty() || it.arguments.contains(part)
                     }
                 });
-                verdicts::of_parts(&parts, true)
+                verdicts::of_parts(&parts, !part.is_empty() || has_passed_whole(campaign)?)
             }
         };
         let _ = writeln!(text, "| {system} | {what} | `{line}` | {verdict} |");

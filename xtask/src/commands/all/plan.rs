@@ -79,4 +79,11 @@ mod tests {
         }
         assert_eq!(plans.keys().next(), None);
     }
+
+    #[test]
+    fn each_release_is_a_part_in_campaigns_toml() {
+        let releases = dev::components::candidate().into_iter().chain(dev::components::releases());
+        let minors: Vec<_> = releases.map(|it| it.split('.').take(2).collect::<Vec<_>>().join(".")).collect();
+        assert_eq!(Plan::read().unwrap()["releases"].parts(false), minors);
+    }
 }
