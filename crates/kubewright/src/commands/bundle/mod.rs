@@ -260,7 +260,8 @@ fn compile(command: &Command<'_>, named: &str) -> Result<Contents, Failure> {
     let set = components::ensure(&private_cache(command.context)?, &version, &mut *command.progress());
     let set = set.map_err(unavailable)?;
     let images = flannel.map_or(Ok(Vec::new()), |it| additions::compile_flannel(command, &version, it))?;
-    Ok((version, of_components(&set).map(|contents| contents.into_iter().chain(images).collect()), None))
+    let added = images.into_iter().chain(Additions::load(command)?.manifest);
+    Ok((version, of_components(&set).map(|contents| contents.into_iter().chain(added).collect()), None))
 }
 
 /// Returns upstream's conformance tests of a release. They are always compiled, whatever the source of the rest.
