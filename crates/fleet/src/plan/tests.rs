@@ -95,6 +95,8 @@ fn a_prepared_host_gets_what_it_lacks_of_the_bundle_before_it_becomes_a_node() {
     assert_eq!(actions(prepared("w1"), &cluster, &images), [AddImages, Join]);
     assert_eq!(actions(prepared("w1"), &cluster, &programs), [Prepare, Join]);
     assert_eq!(actions(prepared("cp1"), &[], &images), [AddImages, Init]);
+    let manifest = BundleChanges { lacks_network_manifest: true, ..images.clone() };
+    assert_eq!(actions(prepared("cp1"), &[], &manifest), [Prepare, Init]);
     let joining = || HostFacts { unfinished: Some("join".into()), ..member("w1", false) };
     assert_eq!(actions(joining(), &cluster, &images), [AddImages, Join]);
     assert_eq!(actions(joining(), &cluster, &programs), [Join]);

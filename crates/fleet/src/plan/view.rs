@@ -324,6 +324,9 @@ impl<'a> View<'a> {
             Some(lacks) if !lacks.unexplained.is_empty() => {
                 found.unfinished.is_none().then_some(Action::Prepare)
             }
+            Some(lacks) if lacks.lacks_network_manifest && found.unfinished.is_none() => {
+                Some(Action::Prepare)
+            }
             Some(_) if prepares_again && !found.has_packages => Some(Action::Prepare),
             None if prepares_again && found.has_packages && self.file.packages.is_some() => {
                 Some(Action::InstallPackages)

@@ -42,7 +42,7 @@ pub use error::NetworkError;
 pub use known::CHOICES;
 pub(crate) use placement::{Placement, placement};
 pub use ranges::choose as choose_range;
-pub use source::Source;
+pub use source::{BUNDLED_MANIFESTS, Source};
 pub use status::{
     AgentPod, Dns, Kubelet, NetworkStatus, NodeStatus, Plugin, agents, has_failed, observe, observe_with,
     reason as trouble,

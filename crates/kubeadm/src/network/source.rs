@@ -170,9 +170,12 @@ impl Source {
     }
 }
 
+/// The directory for the network manifests of bundles.
+pub const BUNDLED_MANIFESTS: &str = "/opt/kubewright/networks";
+
 /// Where a bundle installs the manifest of its network.
 fn bundled_path(choice: &Choice) -> PathBuf {
-    format!("/opt/kubewright/networks/{}.yaml", choice.network.name).into()
+    format!("{BUNDLED_MANIFESTS}/{}.yaml", choice.network.name).into()
 }
 
 /// `v1.20` of `v1.20.5`.

@@ -8,15 +8,17 @@ use kubeadm::Context;
 use kubeadm::actions::bundled::ITSELF;
 use kubeadm::actions::bundled::layout::Layout;
 use kubeadm::actions::node::known_runtime::KnownRuntime;
+use kubeadm::network::BUNDLED_MANIFESTS;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use serde::{Deserialize, Serialize};
 
 use super::Altered;
 use crate::node::error::NodeError;
-use crate::node::prepare::written_files;
+use crate::node::prepare::{sign_of_use, written_files};
 
 /// The bundle directories with programs and units. `/etc` is left out because it belongs to the administrator.
 const PROGRAMS: [&str; 5] = ["opt/", "usr/bin/", "usr/lib/", "usr/local/", "usr/sbin/"];
+const KUBELET: &str = "usr/bin/kubelet";
 
 /// The parts of a bundle that matter to a running node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +51,8 @@ pub struct BundleChanges {
     pub images: Vec<Altered>,
     /// Programs that differ on a node with no recorded bundle. An administrator may have installed newer ones.
     pub unexplained: Vec<String>,
+    /// Whether a host that is no node yet was prepared from another bundle, and lacks the manifest of this one's Pod network.
+    pub lacks_network_manifest: bool,
 }
 
 /// Compares a bundle with the node's recorded bundle or, without a record, with the node's files.
@@ -72,12 +76,16 @@ pub(super) async fn compare(
     let place = |entry: &Entry| layout.place(entry.path.strip_prefix(ROOT)?);
     // A container runtime that did not come from a bundle is not upgraded.
     let has_runtime = layout.has_runtime_of(host, &wanted.files);
+    let can_prepare_again =
+        layout.place(KUBELET).is_some_and(|path| written(&path)) && sign_of_use(host)?.is_none();
     for entry in &new {
         let (Some(inner), Some(path)) = (entry.path.strip_prefix(ROOT), place(entry)) else { continue };
         if layout.is_unit_of_others(host, inner) {
             continue;
         }
         let name = path.display().to_string();
+        changes.lacks_network_manifest |=
+            can_prepare_again && path.starts_with(BUNDLED_MANIFESTS) && host.info(&path)?.is_none();
         if received.is_some() {
             changes
                 .programs

@@ -162,6 +162,26 @@ fn programs_are_replaced_only_if_the_bundle_has_changed() {
 }
 
 #[test]
+fn only_a_new_host_of_another_bundle_lacks_the_network_manifest() {
+    const MANIFEST: &str = "/opt/kubewright/networks/calico.yaml";
+    const NOTES: (&str, &str) =
+        ("/var/lib/kubewright/earlier/notes.json", r#"{"files": {"/usr/bin/kubelet": null}}"#);
+    let entry = Entry { path: format!("root{MANIFEST}"), mode: 0o644, size: 0, sha256: bundle::digest(b"") };
+    let wanted = Manifest::new("v1.37.0", "amd64", vec![entry]).unwrap().into();
+    let lacks = |files: &[(&str, &str)]| {
+        let mut machine = FakeHost::ready();
+        files.iter().for_each(|(path, text)| _ = machine.file(path, *text));
+        let (changes, _) =
+            Testbed::new(machine).run(async |context| programs::compare(context, None, &wanted).await);
+        changes.unwrap().lacks_network_manifest
+    };
+    assert!(lacks(&[NOTES]));
+    assert!(!lacks(&[]));
+    assert!(!lacks(&[NOTES, (MANIFEST, "")]));
+    assert!(!lacks(&[NOTES, ("/etc/kubernetes/kubelet.conf", "")]));
+}
+
+#[test]
 fn a_memory_of_version_1_opens_whole() {
     let (mut machine, stored) = (node(""), kubeadm::testbed::stored("received.json"));
     machine.file("/var/lib/kubelet/kubewright/received.json", stored.clone());
