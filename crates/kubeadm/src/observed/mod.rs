@@ -13,6 +13,7 @@ pub mod evidence;
 pub mod facts;
 pub mod kubelet_service;
 pub mod kubelet_settings;
+pub mod kubewright_release;
 pub mod lifelines;
 pub mod manifest;
 pub mod manifest_notes;

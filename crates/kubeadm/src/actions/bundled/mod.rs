@@ -28,6 +28,7 @@ use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::context::event::node::NodeNotice;
 use crate::context::event::{Notice, Warning, WarningPrefix};
 use crate::observed::containerd;
+use crate::observed::kubewright_release::KubewrightRelease;
 use crate::{Context, Event};
 
 /// The paths of Kubewright in a bundle, under both of its names.
@@ -114,13 +115,21 @@ fn copy(
     wanted: &Entry,
     on_part: impl FnMut(&[u8], &Checksum) -> Result<(), HostError>,
 ) -> Result<Range<u64>, PrepareError> {
-    let unusable = |source| PrepareError::Bundle { path: path.to_owned(), source };
-    let damaged = || unusable(BundleError::Damaged { what: wanted.path.clone() });
-    let files = verified.files().map_err(unusable)?;
-    let (_, place) = files.into_iter().find(|(entry, _)| *entry == wanted).ok_or_else(damaged)?;
-    let range = place..place + wanted.size;
+    let range = range_of(path, verified, wanted)?;
     let checksum = read_in_parts(host, path, range.clone(), on_part)?;
-    if checksum.matches(wanted) { Ok(range) } else { Err(damaged()) }
+    if checksum.matches(wanted) { Ok(range) } else { Err(damaged(path, wanted)) }
+}
+
+/// Where a file is in its bundle.
+fn range_of(path: &Path, verified: &Verified, wanted: &Entry) -> Result<Range<u64>, PrepareError> {
+    let files = verified.files().map_err(|source| PrepareError::Bundle { path: path.to_owned(), source })?;
+    let (_, place) =
+        files.into_iter().find(|(entry, _)| *entry == wanted).ok_or_else(|| damaged(path, wanted))?;
+    Ok(place..place + wanted.size)
+}
+
+fn damaged(path: &Path, entry: &Entry) -> PrepareError {
+    PrepareError::Bundle { path: path.to_owned(), source: BundleError::Damaged { what: entry.path.clone() } }
 }
 
 /// Reads the program with this name from a bundle; `None` if it has none.
@@ -322,6 +331,15 @@ impl Package {
         is_named && files.any(|file| inner(file).as_deref() == Some(ITSELF[0]) && file.sha256 == entry.sha256)
     }
 
+    /// The release of a Kubewright binary in the bundle; `None` if it has no mark.
+    pub fn kubewright_release(
+        &self,
+        host: &dyn Observe,
+        entry: &Entry,
+    ) -> Result<Option<KubewrightRelease>, PrepareError> {
+        Ok(KubewrightRelease::in_range(host, &self.path, range_of(&self.path, &self.verified, entry)?)?)
+    }
+
     /// The images that nodes need.
     pub fn images(&self) -> impl Iterator<Item = &Entry> {
         self.verified.manifest.files.iter().filter(|entry| entry.path.starts_with(IMAGES))
@@ -329,7 +347,7 @@ impl Package {
 
     /// The images of an archive, if its first bytes name them.
     fn images_in(&self, host: &dyn Observe, archive: &Entry) -> Option<Vec<ArchivedImage>> {
-        let (_, place) = self.verified.files().ok()?.into_iter().find(|(entry, _)| *entry == archive)?;
+        let place = range_of(&self.path, &self.verified, archive).ok()?.start;
         let length = usize::try_from(archive.size).ok()?.min(IMAGE_TABLE_BYTES);
         archived_images(&host.read_part(&self.path, place, length).ok()?)
     }

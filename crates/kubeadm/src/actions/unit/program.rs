@@ -7,7 +7,6 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout::SELINUX_ENFORCE;
 use cluster::artifacts::layout::THIS_PROGRAM;
 use host::action::Action;
@@ -15,6 +14,7 @@ use host::files::FileSpec;
 use host::{FileKind, Host, HostError, KeepTop, Observe};
 
 use super::{DIRECTORY, is_plain};
+use crate::observed::kubewright_release::KubewrightRelease;
 
 /// The directories of permanent installations. The last two are the targets of `/usr/local` and `/opt` on systems with a
 /// read-only `/usr`.
@@ -112,15 +112,9 @@ fn copy(host: &dyn Host, copy: &Path) -> Result<Option<PathBuf>, HostError> {
     Ok(None)
 }
 
-/// Whether a build of this program is of a later release, by the mark that every build has.
+/// Whether a build of this program is of a later release.
 fn is_newer(program: &[u8]) -> bool {
-    const MARK: &[u8] = b"kubewright-release";
-    let Ok(own) = env!("CARGO_PKG_VERSION").parse::<KubernetesVersion>() else { return false };
-    let parts = || program.split(|byte| *byte == b'(');
-    let marked = parts().zip(parts().skip(1)).filter(|(before, _)| before.ends_with(MARK));
-    let mut versions = marked
-        .filter_map(|(_, rest)| str::from_utf8(rest.split(|byte| *byte == b')').next()?).ok()?.parse().ok());
-    versions.any(|version| own.is_older_than(&version))
+    KubewrightRelease::in_bytes(program).is_some_and(|release| release.is_newer_than_running())
 }
 
 /// The first component of a path that is missing, is a symbolic link, or can be changed by users other than root.

@@ -11,6 +11,7 @@ use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::layout::Layout;
 use kubeadm::actions::bundled::{Bundled, Package, Presence};
 use kubeadm::actions::node::containerd;
+use kubeadm::observed::kubewright_release::KubewrightRelease;
 use kubeadm::observed::service::Service;
 
 use super::earlier::Earlier;
@@ -110,6 +111,7 @@ fn write(
     path: PathBuf,
     entry: &Entry,
 ) -> Result<Option<Step>, PrepareError> {
+    let bundled = || Bundled { package: package.clone(), entry: entry.clone() };
     let content = if path == Path::new(containerd::CONFIG) {
         let text = package.read(host, entry)?;
         let text = facts.runtime_needs().adapt(&String::from_utf8_lossy(&text));
@@ -117,10 +119,30 @@ fn write(
         Content::Made(text.map_err(unfit)?.into_bytes())
     } else if package.is_there(host, entry)? {
         return Ok(None);
+    } else if package.is_itself(entry) {
+        let Some(content) = newest_kubewright(host, bundled(), &path)? else { return Ok(None) };
+        content
     } else {
-        Content::Bundled(Bundled { package: package.clone(), entry: entry.clone() })
+        Content::Bundled(bundled())
     };
     Ok(Some(Step::Write { path, mode: entry.mode, content }))
+}
+
+/// Chooses between the bundle's Kubewright and the running one. Returns `None` if the installed one is newer than the bundle's.
+///
+/// A bundle is kept for years, and its release does not know all that a later one has stored. For example, 0.3 deletes the backups
+/// of a former key.
+fn newest_kubewright(
+    host: &dyn Observe,
+    bundled: Bundled,
+    path: &Path,
+) -> Result<Option<Content>, PrepareError> {
+    let installed = KubewrightRelease::in_file(host, path)?;
+    Ok(match bundled.package.kubewright_release(host, &bundled.entry)? {
+        Some(offered) if installed.is_some_and(|installed| offered.is_older_than(&installed)) => None,
+        Some(offered) if offered.is_older_than_running() => Some(Content::RunningBinary),
+        _ => Some(Content::Bundled(bundled)),
+    })
 }
 
 #[cfg(test)]
@@ -134,9 +156,11 @@ mod tests {
 
     use super::*;
 
+    const UNIT: &str = "[Service]\nExecStart=/usr/bin/kubelet\n";
+
     /// Returns the planned steps for a bundle with these files.
     fn planned(machine: FakeHost, files: &[&str], layout: Layout, earlier: Option<&str>) -> Vec<Step> {
-        with_bundle(machine, files, layout, earlier, |_, steps| steps)
+        with_bundle(machine, files, UNIT, layout, earlier, |_, steps| steps)
     }
 
     /// Returns the files that would be written for a bundle with these files.
@@ -146,7 +170,7 @@ mod tests {
         layout: Layout,
         earlier: Option<&str>,
     ) -> Vec<(String, Option<String>)> {
-        with_bundle(machine, files, layout, earlier, |host, steps| {
+        with_bundle(machine, files, UNIT, layout, earlier, |host, steps| {
             let written = steps.into_iter().filter_map(|step| match step {
                 Step::Write { path, content: Content::Bundled(it), .. } => {
                     let content = it.package.read(host, &it.entry).unwrap();
@@ -161,6 +185,7 @@ mod tests {
     fn with_bundle<T>(
         machine: FakeHost,
         files: &[&str],
+        text: &str,
         layout: Layout,
         earlier: Option<&str>,
         look: impl FnOnce(&dyn Observe, Vec<Step>) -> T,
@@ -170,7 +195,7 @@ mod tests {
             .iter()
             .map(|path| {
                 let source = directory.path().join("content");
-                let text = b"[Service]\nExecStart=/usr/bin/kubelet\n";
+                let text = text.as_bytes();
                 host::local::LocalHost::new(None).write_file(&FileSpec::new(&source, 0o755, text)).unwrap();
                 bundle::Content { path: format!("{ROOT}{path}"), mode: 0o755, source: source.into() }
             })
@@ -210,6 +235,34 @@ mod tests {
         // A Kubewright binary from an earlier bundle is replaced.
         let notes = r#"{ "files": { "/usr/bin/kubewright": null } }"#;
         check(&["/usr/bin/kubeadm", "/usr/bin/kubewright"], Some(notes), &["/usr/bin/kubewright"]);
+    }
+
+    #[test]
+    fn a_bundle_brings_no_older_kubewright() {
+        const RUNNING: &str = env!("CARGO_PKG_VERSION");
+        let binary = |version: &str| format!("kubewright-release({version})");
+        let choice = |offered: &str, installed: Option<&str>| {
+            let mut machine = FakeHost::ready();
+            if let Some(version) = installed {
+                machine.file("/usr/bin/kubewright", binary(version));
+            }
+            let notes = Some(r#"{ "files": { "/usr/bin/kubewright": null } }"#);
+            with_bundle(machine, &ITSELF[..1], &binary(offered), Layout::default(), notes, |_, steps| {
+                match steps[..] {
+                    [] => "installed",
+                    [Step::Write { content: Content::RunningBinary, .. }] => "running",
+                    [Step::Write { content: Content::Bundled(_), .. }] => "bundled",
+                    _ => panic!("{steps:?}"),
+                }
+            })
+        };
+        assert_eq!(choice("0.3.0", None), "running");
+        assert_eq!(choice("0.3.0", Some("0.2.0")), "running");
+        assert_eq!(choice("0.3.0", Some(RUNNING)), "installed");
+        // A node refuses to have a binary replaced, and must still accept its own bundle.
+        assert_eq!(choice("0.3.0", Some("0.3.0")), "installed");
+        assert_eq!(choice(RUNNING, Some("0.3.0")), "bundled");
+        assert_eq!(choice("99.0.0", None), "bundled");
     }
 
     #[test]

@@ -1,11 +1,13 @@
 //! The steps of `node prepare`, and how each is performed.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
-use host::Diagnostic;
+use cluster::artifacts::layout::THIS_PROGRAM;
 use host::action::Action;
 use host::packages::{PackageAction, PackageManager};
 use host::service::ServiceAction;
+use host::{Diagnostic, Host, HostError, Observe};
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::layout::Layout;
 use kubeadm::actions::bundled::{Bundled, write_file};
@@ -66,6 +68,25 @@ pub(super) enum Content {
     Bundled(Bundled),
     /// Generated for this machine.
     Made(Vec<u8>),
+    /// The binary that runs this command.
+    RunningBinary,
+}
+
+impl Content {
+    /// Writes the file, and creates its parent directories.
+    pub(super) fn write(&self, host: &dyn Host, path: &Path, mode: u32) -> Result<(), PrepareError> {
+        match self {
+            Self::Bundled(Bundled { package, entry }) => package.install(host, entry, path, mode),
+            Self::Made(content) => write_file(host, path, mode, content),
+            Self::RunningBinary => write_file(host, path, mode, &running_binary(host)?),
+        }
+    }
+}
+
+/// Reads the binary that runs this command.
+pub(super) fn running_binary(host: &dyn Observe) -> Result<Vec<u8>, HostError> {
+    let missing = || HostError::file("read", THIS_PROGRAM, io::ErrorKind::NotFound);
+    host.read(Path::new(THIS_PROGRAM))?.ok_or_else(missing)
 }
 
 impl Step {
@@ -110,10 +131,7 @@ impl Step {
     pub fn perform(&self, context: Context<'_>, earlier: &mut Earlier) -> Result<(), PrepareError> {
         let host = context.host;
         match self {
-            Self::Write { path, mode, content } => match content {
-                Content::Bundled(Bundled { package, entry }) => package.install(host, entry, path, *mode)?,
-                Content::Made(content) => write_file(host, path, *mode, content)?,
-            },
+            Self::Write { path, mode, content } => content.write(host, path, *mode)?,
             Self::Install { manager, names } => earlier.install(context, *manager, names)?,
             Self::Hold { manager, names } => {
                 host.act(Action::Packages(*manager, PackageAction::Hold(names)))?;

@@ -1,6 +1,5 @@
 //! Plans the remaining steps of `node prepare` on Windows, in order. All refusals happen here.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -8,12 +7,12 @@ use bundle::ROOT;
 use bundle::windows::{RUNTIME, programs};
 use cluster::api::defaults::MANIFESTS_DIR;
 use cluster::artifacts::layout::{
-    CNI_CONFIG_DIR, CNI_PLUGINS_DIR, THIS_PROGRAM, WINDOWS_KUBEADM, WINDOWS_KUBELET_LOG, WINDOWS_KUBEWRIGHT,
+    CNI_CONFIG_DIR, CNI_PLUGINS_DIR, WINDOWS_KUBEADM, WINDOWS_KUBELET_LOG, WINDOWS_KUBEWRIGHT,
     WINDOWS_PROGRAMS_DIR,
 };
 use cri::endpoint::CONTAINERD_PIPE;
+use host::Observe;
 use host::windows::{FeatureState, ServiceState, Windows, native};
-use host::{HostError, Observe};
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::{Bundled, Package};
 use kubeadm::actions::kubelet::windows as kubelet;
@@ -26,7 +25,7 @@ use super::system::{FEATURE, FIREWALL_RULES};
 use super::{WindowsPrepareError, runtime};
 use crate::node::prepare::plan::require_place;
 use crate::node::prepare::sign_of_node;
-use crate::node::prepare::step::Content;
+use crate::node::prepare::step::{Content, running_binary};
 
 /// The copies of the running program.
 pub(super) const ITSELF: [&str; 2] = [WINDOWS_KUBEADM, WINDOWS_KUBEWRIGHT];
@@ -125,13 +124,12 @@ fn bundled(
 
 /// Returns the steps that install the running program. Pods that run an earlier copy keep it until they restart.
 fn itself(host: &dyn Observe) -> Result<Vec<Step>, PrepareError> {
-    let missing = || HostError::file("read", THIS_PROGRAM, io::ErrorKind::NotFound);
-    let program = host.read(Path::new(THIS_PROGRAM))?.ok_or_else(missing)?;
+    let program = running_binary(host)?;
     let mut steps = Vec::new();
     for path in ITSELF.map(PathBuf::from) {
         if host.read(&path)?.as_ref() != Some(&program) {
             require_place(host, &path)?;
-            steps.push(Step::Write { path, mode: 0o755, content: Content::Made(program.clone()) });
+            steps.push(Step::Write { path, mode: 0o755, content: Content::RunningBinary });
         }
     }
     Ok(steps)

@@ -56,12 +56,10 @@ impl Step {
                 directories::check(host, windows)?;
             }
             Self::StopRuntime => host.service(ServiceAction::Stop, runtime::SERVICE)?,
-            Self::Write { path, mode, content: Content::Made(content) } => {
-                write_file(host, path, *mode, content)?
-            }
             Self::Write { path, mode, content: Content::Bundled(Bundled { package, entry }) } => {
                 write_file(host, path, *mode, &package.read(host, entry)?)?;
             }
+            Self::Write { path, mode, content } => content.write(host, path, *mode)?,
             Self::Define(service) => host.change_windows(Change::DefineService(service))?,
             Self::Open(rule) => host.change_windows(Change::AddFirewallRule(*rule))?,
             Self::StartRuntime => host.service(ServiceAction::Start, runtime::SERVICE)?,
