@@ -31,8 +31,8 @@ Acceptance tests. They need root on Linux.
         --keep DIR         write all that was compared below DIR, before masking
         --report FILE      where the results go as JSON (default: target/acceptance-report.json)
 
-  cargo run --example acceptance -- trees --left DIRECTORY --right DIRECTORY [--test NAME]
-      compare two directory trees in the same way; the name tells which listed differences may occur
+  cargo run --example acceptance -- trees --left DIRECTORY --right DIRECTORY [--test NAME] [--release VERSION]
+      compare two directory trees in the same way; the name and the release tell which listed differences may occur
 ";
 
 fn main() -> ExitCode {

@@ -14,14 +14,15 @@ use crate::arguments::Arguments;
 use crate::error::Error;
 use crate::sandbox::{SandboxError, read_tree};
 
-pub const FLAGS: &[&str] = &["--test", "--left", "--right"];
+pub const FLAGS: &[&str] = &["--test", "--release", "--left", "--right"];
 
 /// Compares the trees, and prints the lines that only one of them has: `-` for the left one, `+` for the right one.
 pub fn compare_trees(arguments: &Arguments) -> Result<ExitCode, Error> {
     let path = |flag| arguments.path(flag).ok_or(Error::NoValue { flag });
     let data = Path::new(DATA);
     let mask = Mask::load(&data.join("mask.toml"), Reference::Newest)?;
-    let differences = Differences::load(&data.join("differences.toml"), VERSION)?;
+    let release = arguments.text("--release").unwrap_or(VERSION);
+    let differences = Differences::load(&data.join("differences.toml"), release)?;
     let odd = compare(&mask, &read(&path("--left")?)?, &read(&path("--right")?)?);
     let lines = render(&differences.unexplained(arguments.text("--test").unwrap_or_default(), odd));
     lines.iter().for_each(|line| println!("{line}"));

@@ -41,14 +41,16 @@ pub struct Captures<'a> {
     /// The program that the machines have.
     pub arm: &'static str,
     comparer: &'a Path,
+    /// The kubeadm release, which decides what differences are intended.
+    release: &'a str,
 }
 
 impl<'a> Captures<'a> {
     /// Deletes the captures of an earlier run.
-    pub fn begin(comparer: &'a Path) -> Result<Captures<'a>, Error> {
+    pub fn begin(comparer: &'a Path, release: &'a str) -> Result<Captures<'a>, Error> {
         match fs::remove_dir_all(DIRECTORY) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(Path::new(DIRECTORY), error)),
-            _ => Ok(Captures { arm: "", comparer }),
+            _ => Ok(Captures { arm: "", comparer, release }),
         }
     }
 
@@ -82,7 +84,8 @@ impl<'a> Captures<'a> {
 
     fn compare_places(&self, test: &str, left: &Path, right: &Path) -> Result<(), Error> {
         let mut comparer = Command::new(self.comparer);
-        comparer.args(["trees", "--test", test, "--left"]).arg(left).arg("--right").arg(right);
+        comparer.args(["trees", "--test", test, "--release", self.release]);
+        comparer.arg("--left").arg(left).arg("--right").arg(right);
         let output =
             comparer.stderr(Stdio::inherit()).output().map_err(|source| failed(self.comparer, source))?;
         if output.status.success() {

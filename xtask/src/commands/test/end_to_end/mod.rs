@@ -79,7 +79,7 @@ impl EndToEnd<'_> {
         report: &mut Report,
         progress: &Progress,
     ) -> Result<(), Error> {
-        let captures = Captures::begin(self.comparer)?;
+        let captures = Captures::begin(self.comparer, &self.set.version)?;
         let mut jobs = beside;
         for arm in [OURS, REFERENCE] {
             for (number, series) in
