@@ -3,8 +3,9 @@
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::signature::{
     ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA256_ASN1_SIGNING, ECDSA_P384_SHA384_ASN1,
-    ECDSA_P384_SHA384_ASN1_SIGNING, EcdsaKeyPair, KeyPair, RSA_PKCS1_2048_8192_SHA256, RsaKeyPair,
-    UnparsedPublicKey, VerificationAlgorithm,
+    ECDSA_P384_SHA384_ASN1_SIGNING, EcdsaKeyPair, KeyPair, ML_DSA_44, ML_DSA_44_SIGNING, ML_DSA_65,
+    ML_DSA_65_SIGNING, ML_DSA_87, ML_DSA_87_SIGNING, PqdsaKeyPair, PqdsaSigningAlgorithm,
+    RSA_PKCS1_2048_8192_SHA256, RsaKeyPair, UnparsedPublicKey, VerificationAlgorithm,
 };
 use der::{Decode, Encode};
 use x509_cert::Certificate;
@@ -12,10 +13,13 @@ use x509_cert::spki::SubjectPublicKeyInfoOwned;
 
 use super::pem::Block;
 
+const ML_DSA_PARAMETER_SETS: [&PqdsaSigningAlgorithm; 3] =
+    [&ML_DSA_44_SIGNING, &ML_DSA_65_SIGNING, &ML_DSA_87_SIGNING];
+
 /// A public key. Two are equal if their raw keys are.
 #[derive(Clone, Debug)]
 pub struct PublicKey {
-    /// The modulus and exponent for RSA, or the point for an elliptic curve.
+    /// The modulus and exponent for RSA, the point for an elliptic curve, or the encoded key for ML-DSA.
     raw: Vec<u8>,
     /// The DER of the SubjectPublicKeyInfo, which includes the algorithm, if it is known.
     info: Option<Vec<u8>>,
@@ -32,15 +36,16 @@ impl PublicKey {
     pub fn of_private(block: &Block) -> Option<Self> {
         let der = &block.content;
         let raw = match block.label.as_str() {
-            "RSA PRIVATE KEY" => RsaKeyPair::from_der(der).ok()?.public_key().as_ref().to_vec(),
+            "RSA PRIVATE KEY" => public_half(RsaKeyPair::from_der(der).ok()?),
             "EC PRIVATE KEY" | "PRIVATE KEY" => {
                 let curves = [&ECDSA_P256_SHA256_ASN1_SIGNING, &ECDSA_P384_SHA384_ASN1_SIGNING];
-                let pair =
-                    curves.iter().find_map(|curve| EcdsaKeyPair::from_private_key_der(curve, der).ok());
-                match pair {
-                    Some(pair) => pair.public_key().as_ref().to_vec(),
-                    None => RsaKeyPair::from_pkcs8(der).ok()?.public_key().as_ref().to_vec(),
-                }
+                let ecdsa = |curve| EcdsaKeyPair::from_private_key_der(curve, der).ok().map(public_half);
+                let ml_dsa = |set| PqdsaKeyPair::from_pkcs8(set, der).ok().map(public_half);
+                curves
+                    .into_iter()
+                    .find_map(ecdsa)
+                    .or_else(|| ML_DSA_PARAMETER_SETS.into_iter().find_map(ml_dsa))
+                    .or_else(|| RsaKeyPair::from_pkcs8(der).ok().map(public_half))?
             }
             _ => return None,
         };
@@ -70,6 +75,9 @@ impl PublicKey {
             270 => "RSA 2048",
             398 => "RSA 3072",
             526 => "RSA 4096",
+            1312 => "ML-DSA-44",
+            1952 => "ML-DSA-65",
+            2592 => "ML-DSA-87",
             _ => "a key of another size",
         }
     }
@@ -85,8 +93,35 @@ impl PublicKey {
         let algorithm: &dyn VerificationAlgorithm = match self.kind() {
             "ECDSA P-256" => &ECDSA_P256_SHA256_ASN1,
             "ECDSA P-384" => &ECDSA_P384_SHA384_ASN1,
+            "ML-DSA-44" => &ML_DSA_44,
+            "ML-DSA-65" => &ML_DSA_65,
+            "ML-DSA-87" => &ML_DSA_87,
             _ => &RSA_PKCS1_2048_8192_SHA256,
         };
         UnparsedPublicKey::new(algorithm, &self.raw).verify(message, signature).is_ok()
+    }
+}
+
+fn public_half(pair: impl KeyPair) -> Vec<u8> {
+    pair.public_key().as_ref().to_vec()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_of_ml_dsa_are_decoded_and_verify_their_signatures() {
+        for (set, kind) in ML_DSA_PARAMETER_SETS.into_iter().zip(["ML-DSA-44", "ML-DSA-65", "ML-DSA-87"]) {
+            let pair = PqdsaKeyPair::generate(set).unwrap();
+            let content = pair.to_pkcs8v1().unwrap().as_ref().to_vec();
+            let key =
+                PublicKey::of_private(&Block { label: "PRIVATE KEY".into(), content, usual: true }).unwrap();
+            let mut signature = vec![0; set.signature_len()];
+            pair.sign(b"message", &mut signature).unwrap();
+            assert_eq!(key.kind(), kind);
+            assert!(key.has_signed(b"message", &signature), "{kind}");
+            assert!(!key.has_signed(b"another message", &signature), "{kind}");
+        }
     }
 }
