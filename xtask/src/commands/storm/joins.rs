@@ -3,7 +3,7 @@
 use dev::cluster::KUBEWRIGHT;
 use serde_json::Value;
 
-use super::stand::{HEARTBEAT, STEP_TIMEOUT, Stand, median};
+use super::stand::{HEARTBEAT, RowChecks, STEP_TIMEOUT, Stand, median};
 use crate::error::Error;
 
 /// Settings of the control plane, and the seconds in which all nodes must have joined with them.
@@ -44,9 +44,13 @@ pub fn compare(stand: &mut Stand<'_>, settings: &Settings, nodes: u32, rounds: u
                 report["joined"],
                 error.map_or(String::new(), |e| format!("; {e}"))
             );
-            let is_met =
-                turn == 1 || (report["joined"] == nodes && error.is_none() && seconds <= settings.seconds);
-            stand.tell(&format!("{}, round {}, {sequence}", settings.name, round + 1), &seen, is_met);
+            // A round of kubeadm that has no time would make any ratio look good.
+            let checks = RowChecks {
+                has_worked: seconds.is_finite()
+                    && (turn == 1 || (report["joined"] == nodes && error.is_none())),
+                meets_targets: turn == 1 || seconds <= settings.seconds,
+            };
+            stand.tell(&format!("{}, round {}, {sequence}", settings.name, round + 1), &seen, checks);
             times[turn].push(seconds);
             stand.wait_for_proxies(1..=1)?;
         }
@@ -54,6 +58,7 @@ pub fn compare(stand: &mut Stand<'_>, settings: &Settings, nodes: u32, rounds: u
     let ratio = median(times[0].iter().zip(&times[1]).map(|(ours, theirs)| ours / theirs).collect());
     let [ours, theirs] = times.map(median);
     let seen = format!("{ours:.1} s against {theirs:.1} s; ratio {ratio:.3}");
-    stand.tell(&format!("{}, medians", settings.name), &seen, ratio <= NOISE);
+    let checks = RowChecks { has_worked: true, meets_targets: ratio <= NOISE };
+    stand.tell(&format!("{}, medians", settings.name), &seen, checks);
     Ok(())
 }

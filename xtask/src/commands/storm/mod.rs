@@ -43,8 +43,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if is_selected("sizes") {
         sizes::run(&mut stand, [nodes / 10, nodes * 3 / 10, nodes, nodes * 3])?;
     }
-    let Stand { story, has_missed, .. } = stand;
+    let Stand { story, has_failed, .. } = stand;
     let body = format!("| what happens | result |\n|---|---|\n{}", story.rows());
     publish(&arguments, "storm", "Large clusters", &body)?;
-    Ok(if has_missed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(if has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use dev::cluster::KUBEWRIGHT;
 use dev::cluster::kubeadm_config::PATH;
 
-use super::stand::{HEARTBEAT, Measured, STEP_TIMEOUT, Stand, measure, median};
+use super::stand::{HEARTBEAT, Measured, RowChecks, STEP_TIMEOUT, Stand, measure, median};
 use crate::commands::test::expect;
 use crate::error::Error;
 
@@ -38,11 +38,12 @@ pub fn run(stand: &mut Stand<'_>, sizes: [u32; 4]) -> Result<(), Error> {
         read(stand, size)?;
         let (seconds, mebibytes, requests) = join(stand)?;
         let (first_seconds, first_requests) = *smallest.get_or_insert((seconds, requests));
-        let is_met = seconds <= first_seconds * JOIN_SLOWDOWN
-            && mebibytes <= JOIN_MEBIBYTES
-            && requests == first_requests;
+        let checks = RowChecks {
+            has_worked: requests == first_requests,
+            meets_targets: seconds <= first_seconds * JOIN_SLOWDOWN && mebibytes <= JOIN_MEBIBYTES,
+        };
         let seen = format!("{seconds:.2} s, {mebibytes:.1} MiB, {requests} requests");
-        stand.tell(&format!("`join` beside {size} nodes"), &seen, is_met);
+        stand.tell(&format!("`join` beside {size} nodes"), &seen, checks);
         stand.simulator.command(&["systemctl", "stop", "simulator"]).timeout(STEP_TIMEOUT).succeed()?;
         stand.wait_for_proxies(1..=1)?;
     }
@@ -82,11 +83,14 @@ fn read(stand: &mut Stand<'_>, size: u32) -> Result<(), Error> {
         let lines = runs.iter().map(|run| run.output.lines().count()).max().unwrap_or_default();
         let complaint = failure.map_or(String::new(), |run| format!("; {}", run.output.replace('\n', " / ")));
         let seen = format!("{seconds:.2} s, {mebibytes:.1} MiB, {lines} lines{complaint}");
-        let is_met = seconds <= READER_SECONDS && mebibytes <= READER_MEBIBYTES && failure.is_none();
+        let checks = RowChecks {
+            has_worked: failure.is_none(),
+            meets_targets: seconds <= READER_SECONDS && mebibytes <= READER_MEBIBYTES,
+        };
         stand.tell(
             &format!("`{}` with {size} nodes", command[..command.len().min(2)].join(" ")),
             &seen,
-            is_met,
+            checks,
         );
     }
     Ok(())

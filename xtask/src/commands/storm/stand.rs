@@ -13,7 +13,9 @@ use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine};
 
 use crate::commands::BenchError;
+use crate::commands::bench::statistics::Summary;
 use crate::commands::test::expect;
+use crate::documents::records::MISSED;
 use crate::error::Error;
 use crate::fixture::{Temporary, eventually, prepared_machines};
 use crate::memory;
@@ -33,8 +35,17 @@ pub struct Stand<'a> {
     pub cluster: Temporary<Cluster<'a>>,
     pub simulator: Machine,
     pub story: Story<'a>,
-    /// An aim was missed. Aims depend on how busy the host is, so the campaign goes on, and fails at its end.
-    pub has_missed: bool,
+    /// A row has failed. The campaign continues, and fails at its end.
+    pub has_failed: bool,
+}
+
+/// What a row of the report shows.
+#[derive(Clone, Copy)]
+pub struct RowChecks {
+    /// The result is right, however long it took. Otherwise the campaign fails, and publishes no figures.
+    pub has_worked: bool,
+    /// Time and memory are within their targets, which depend on the host.
+    pub meets_targets: bool,
 }
 
 /// One run of Kubewright.
@@ -60,7 +71,7 @@ impl<'a> Stand<'a> {
         let simulator = cluster.machine("w1")?;
         simulator.write_file("/root/.kube/config", &first.read_file("/etc/kubernetes/admin.conf")?, 0o600)?;
         cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
-        Ok(Self { cluster, simulator, story, has_missed: false })
+        Ok(Self { cluster, simulator, story, has_failed: false })
     }
 
     pub fn tune(&self) -> Result<(), Error> {
@@ -73,10 +84,15 @@ impl<'a> Stand<'a> {
         Ok(())
     }
 
-    /// Adds a row, and marks it if it misses its aim.
-    pub fn tell(&mut self, what: &str, seen: &str, is_met: bool) {
-        self.story.tell(what, &format!("{seen}{}", if is_met { "" } else { ": **missed**" }));
-        self.has_missed |= !is_met;
+    /// Adds a row, and marks it if it has failed or misses a target.
+    pub fn tell(&mut self, what: &str, seen: &str, checks: RowChecks) {
+        let marked = match checks {
+            RowChecks { has_worked: false, .. } => format!("{seen}: **failed**"),
+            RowChecks { meets_targets: false, .. } => format!("{seen}: {MISSED}"),
+            RowChecks { .. } => seen.to_owned(),
+        };
+        self.story.tell(what, &marked);
+        self.has_failed |= !checks.has_worked;
     }
 
     /// Waits until kube-proxy has so many Pods, all of them Ready.
@@ -120,7 +136,7 @@ pub fn measure(machine: &Machine, arguments: &[&str]) -> Result<Measured, Error>
     Ok(Measured { seconds, mebibytes: peak as f64 / 1024.0, status: status.map_err(failed)?, output })
 }
 
-pub fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
+/// Without values, the median is not a number, which meets no target.
+pub fn median(values: Vec<f64>) -> f64 {
+    Summary::of(&values).map_or(f64::NAN, |summary| summary.median)
 }
