@@ -26,6 +26,7 @@ use super::{cluster_configuration, configurations, former_flannel, open, variant
 use crate::config::object_file::fields_at;
 use crate::context::event::NetworkNotice;
 use crate::context::question::{Question, confirm};
+use crate::observed::prepare_command::prepare_command;
 use crate::{Context, Event};
 
 /// The options of `network apply`.
@@ -219,7 +220,7 @@ pub async fn require(context: Context<'_>, source: &Source, range: &str) -> Resu
     // Only Linux has these directories, and only the module makes the second.
     let has = |path: &str| matches!(context.host.info(Path::new(path)), Ok(Some(_)));
     if known == Some(&super::known::FLANNEL) && has("/proc/sys/net/core") && !has("/proc/sys/net/bridge") {
-        return Err(NetworkError::NoBridgeFilter);
+        return Err(NetworkError::NoBridgeFilter { prepare_command: prepare_command(context.host) });
     }
     match configurations::of_others(context.host, known)? {
         Some(path) => Err(NetworkError::Configuration { path }),

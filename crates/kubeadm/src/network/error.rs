@@ -144,7 +144,7 @@ pub enum NetworkError {
     #[error("this cluster has no Pod range, from which this network plugin takes its addresses")]
     NoPodRange,
     #[error("Flannel does not start without the kernel module br_netfilter, which is not loaded")]
-    NoBridgeFilter,
+    NoBridgeFilter { prepare_command: String },
     /// The cluster has another network already.
     #[error("this cluster already has a Pod network, {present}: {wanted} would be a second one")]
     Second { present: String, wanted: String },
@@ -199,7 +199,7 @@ impl Explain for NetworkError {
             Self::Download { .. } | Self::Changed { .. } | Self::Rendered { .. } => "network.no-manifest",
             Self::Manifest { .. } | Self::UnknownKind { .. } => "network.manifest",
             Self::NoPodRange => "network.no-pod-range",
-            Self::NoBridgeFilter => "network.no-module",
+            Self::NoBridgeFilter { .. } => "network.no-module",
             Self::Second { .. }
             | Self::Moved { .. }
             | Self::Configuration { .. }
@@ -251,7 +251,9 @@ impl Explain for NetworkError {
             Self::Windows(source) => source.help(),
             Self::Unconfirmed(source) => source.help.clone(),
             Self::UnknownKind { .. } => "apply the file with the CustomResourceDefinition first".into(),
-            Self::NoBridgeFilter => "kubewright node prepare; on RHEL 10 first: dnf install kernel-modules-extra-$(uname -r)".into(),
+            Self::NoBridgeFilter { prepare_command } => {
+                format!("{prepare_command}; on RHEL 10 first: dnf install kernel-modules-extra-$(uname -r)")
+            }
             Self::NoPodRange => "add podSubnet: 10.244.0.0/16 below networking, then run the second command on each control-plane node:\n\
                  kubectl --namespace kube-system edit configmap kubeadm-config\n\
                  kubeadm upgrade node"
@@ -302,7 +304,7 @@ impl Explain for NetworkError {
             | Self::UnknownKind { .. }
             | Self::Windows(_)
             | Self::NoPodRange => ExitStatus::Validation,
-            Self::NoBridgeFilter => ExitStatus::Preflight,
+            Self::NoBridgeFilter { .. } => ExitStatus::Preflight,
             Self::Second { .. }
             | Self::OfOthers { .. }
             | Self::OtherVariant { .. }

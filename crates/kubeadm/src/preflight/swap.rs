@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::View;
 use crate::context::finding::Problem;
+use crate::observed::prepare_command::prepare_command;
 
 const SWAPS: &str = "/proc/swaps";
 /// The commands that turn swap off permanently. The entries stay in fstab, because systemd would otherwise activate the
@@ -25,7 +26,7 @@ pub(super) fn check(view: &View<'_>) -> Option<Problem> {
              to https://kubernetes.io/docs/concepts/architecture/nodes/#swap-memory, or disable swap on the node",
         )
         .because((!areas.is_empty()).then(|| format!("swap is on: {}", areas.join(", "))))
-        .fixed_by(format!("turn it off, also at boot: kubewright node prepare; or by hand: {BY_HAND}")),
+        .fixed_by(format!("turn it off, also at boot: {}; or by hand: {BY_HAND}", prepare_command(view.host))),
     )
 }
 

@@ -2,6 +2,7 @@
 
 use host::Code;
 use host::diagnostic::ExitStatus;
+use kubeadm::observed::prepare_command::prepare_command;
 use lifecycle::node::check::{
     CheckRequest, CheckResult, Checked, Fact, HostReadiness, Remark, check, check_windows,
 };
@@ -33,9 +34,15 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match checked.verdict() {
         HostReadiness::Ok | HostReadiness::Note => Ok(()),
         HostReadiness::Prepare => {
-            let help = "run `kubewright node prepare`; with --dry-run it only prints what it would change";
+            // Windows hosts are prepared only from a bundle, which decides the version.
+            let advised = if IS_WINDOWS {
+                "kubewright node prepare --bundle FILE".to_owned()
+            } else {
+                prepare_command(command.context.host)
+            };
+            let help = format!("run `{advised}`; with --dry-run it only prints what it would change");
             let message = "this machine is not prepared yet";
-            Err(failure(Code("node.unprepared"), message, help, ExitStatus::Unfinished))
+            Err(failure(Code("node.unprepared"), message, &help, ExitStatus::Unfinished))
         }
         HostReadiness::Fix => {
             let help = "change what is marked with \"fix\" above, and run the command again";

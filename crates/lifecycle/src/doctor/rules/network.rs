@@ -7,6 +7,7 @@ use cluster::api::component::IPVS_ENDS;
 use host::{Code, ShellWord};
 
 use kubeadm::network::{self, AgentPod, Kubelet, NetworkStatus};
+use kubeadm::observed::prepare_command::prepare_command;
 use serde_json::Value;
 
 use super::Rule;
@@ -109,7 +110,7 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
             .on(node)
             .seen(format!("{shown} names it, and it is not in {}", PROGRAMS[0]))
             .decide("install the package kubernetes-cni, or restart the Pod of the network that brings the program")
-       .advise(Step::alternative("or install the plugins of the project").running("kubewright node prepare")),
+       .advise(Step::alternative("or install the plugins of the project").running(prepare_command(look.host))),
     ]
 }
 

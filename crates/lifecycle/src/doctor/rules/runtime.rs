@@ -9,6 +9,7 @@ use kubeadm::actions::bundled::layout::Layout;
 use kubeadm::actions::node::containerd::CONFIG;
 use kubeadm::observed::containerd::NAME;
 use kubeadm::observed::evidence;
+use kubeadm::observed::prepare_command::prepare_command;
 use kubeadm::observed::service::Service;
 
 use super::Rule;
@@ -119,7 +120,7 @@ fn absent(look: &Look<'_>, reason: &str) -> Fault {
                 .seen(format!("{endpoint}: {reason}"))
                 .decide("start it")
                 .advise(
-                    Step::alternative("or, if there is none, install one").running("kubewright node prepare"),
+                    Step::alternative("or, if there is none, install one").running(prepare_command(look.host)),
                 )
         }
     }

@@ -6,6 +6,7 @@ use cluster::artifacts::layout::SELINUX_ENFORCE;
 use host::{HostError, Observe};
 use kubeadm::observed::distribution::Family;
 use kubeadm::observed::packages::KUBELET_PROGRAM;
+use kubeadm::observed::prepare_command::prepare_command;
 use kubeadm::preflight::check::KubeletOf;
 use kubeadm::preflight::{Check, Hierarchy, hierarchy};
 
@@ -84,7 +85,7 @@ fn after_boot(host: &dyn Observe, has_ipv6: bool) -> Result<Vec<Remark>, HostErr
     };
     let unset = (!at_boot.is_empty() && !at_boot.contains_key(boot::FORWARDING)).then(|| {
         Remark::new(HostReadiness::Note, format!("no file sets {} at boot", boot::FORWARDING))
-            .fixed_by("kubewright node prepare")
+            .fixed_by(prepare_command(host))
     });
     Ok(parameters::needed(host, has_ipv6)?.into_iter().filter_map(remark).chain(unset).collect())
 }
