@@ -103,6 +103,26 @@ fn a_prepared_host_gets_what_it_lacks_of_the_bundle_before_it_becomes_a_node() {
 }
 
 #[test]
+fn an_interrupted_preparation_is_resumed_with_each_source() {
+    use Action::{Init, InstallPackages, Prepare};
+    let planned = |source: &str, has_packages| {
+        let file = ClusterFile::parse(Path::new("c"), &FILE.replace("bundle: b", source)).unwrap();
+        let found = HostFacts { is_partly_prepared: true, has_packages, ..prepared("cp1") };
+        let seen = FleetState {
+            hosts: [("cp1".to_owned(), (found, 0))].into(),
+            prepared: file.bundle.0.iter().map(|_| ("cp1".to_owned(), BundleChanges::default())).collect(),
+            ..FleetState::default()
+        };
+        plan(&file, &seen).unwrap().steps.iter().map(|step| step.action).collect::<Vec<_>>()
+    };
+    assert_eq!(planned("", false), [Prepare, Init]);
+    assert_eq!(planned("bundle: b", false), [Prepare, Init]);
+    assert_eq!(planned("packages: {}", true), [InstallPackages, Init]);
+    // Downloads must not replace the files of packages.
+    assert_eq!(planned("", true), [Init]);
+}
+
+#[test]
 fn a_prepared_host_without_ipv6_forwarding_is_prepared_again_or_named() {
     use Action::{Init, InstallPackages, Prepare};
     let planned = |source: &str, range: &str| {

@@ -315,8 +315,9 @@ impl<'a> View<'a> {
             Role::Worker => Action::Join,
         };
         let is_prepared = found.is_prepared_for(&self.file.kubernetes_version);
+        let resumes = found.is_partly_prepared && found.unfinished.is_none();
         // `node prepare` turns forwarding on. It runs again only with a source that leaves the host's binaries as they are.
-        let prepares_again = self.lacks_forwarding(found) && found.unfinished.is_none();
+        let prepares_again = resumes || (self.lacks_forwarding(found) && found.unfinished.is_none());
         let supply = match self.seen.prepared.get(&host.name) {
             _ if !is_prepared && self.file.packages.is_some() => Some(Action::InstallPackages),
             _ if !is_prepared => Some(Action::Prepare),
@@ -331,6 +332,7 @@ impl<'a> View<'a> {
             None if prepares_again && found.has_packages && self.file.packages.is_some() => {
                 Some(Action::InstallPackages)
             }
+            None if resumes && !found.has_packages && self.file.packages.is_none() => Some(Action::Prepare),
             Some(lacks) if !lacks.images.is_empty() => Some(Action::AddImages),
             _ => None,
         };

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use super::drift::is_unsettled;
 pub use super::prepare::facts::INTERFACE;
-use super::prepare::{facts, parameters, sign_of_use};
+use super::prepare::{facts, parameters, sign_of_use, unfinished};
 use super::readdress::{MoveNote, NodeAddresses, Relocation, Stage};
 use super::runtime_upgrade;
 use crate::endpoint::{proxy, reaches};
@@ -89,6 +89,9 @@ pub struct HostFacts {
     /// The machine is not a node yet, and its IPv6 forwarding is off or cannot be read.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lacks_ipv6_forwarding: bool,
+    /// The machine is not a node yet, and its latest `node prepare` has failed or was killed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_partly_prepared: bool,
     /// The machine is not a kubeadm node but runs a kubelet or etcd, so it belongs to a cluster set up by another tool.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub serves_others: bool,
@@ -176,6 +179,7 @@ impl HostFacts {
             // If that is unknown, no bundle may replace the files. The download of the packages then reports the cause.
             has_packages: packages::is_kubelet_packaged(host).unwrap_or(true),
             lacks_ipv6_forwarding: !is_node && lacks_ipv6_forwarding(host),
+            is_partly_prepared: !is_node && unfinished::may_be_marked(host, context.state_directory),
             serves_others: !is_node && serves_others(host),
             is_unsettled: is_unsettled(context),
             renews_certificates: renews_certificates(host),

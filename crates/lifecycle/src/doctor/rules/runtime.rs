@@ -120,7 +120,8 @@ fn absent(look: &Look<'_>, reason: &str) -> Fault {
                 .seen(format!("{endpoint}: {reason}"))
                 .decide("start it")
                 .advise(
-                    Step::alternative("or, if there is none, install one").running(prepare_command(look.host)),
+                    Step::alternative("or, if there is none, install one")
+                        .running(prepare_command(look.host)),
                 )
         }
     }

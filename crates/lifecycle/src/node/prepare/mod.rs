@@ -24,6 +24,7 @@ pub(in crate::node) mod runtime;
 mod source;
 mod step;
 pub(in crate::node) mod swap;
+pub(in crate::node) mod unfinished;
 pub mod windows;
 
 use std::path::{Path, PathBuf};
@@ -175,13 +176,16 @@ async fn carry_out(
     let mut earlier = earlier.unwrap_or_default();
     let identity = facts.identity.clone();
     if steps.is_empty() && images.is_empty() {
+        unfinished::unmark(host, context.state_directory)?;
         return Ok(Preparation::NothingToDo);
     }
     effect::try_out(host, &facts, &steps)?;
     // Record the original state first, or an interrupted run could not be undone.
     earlier.note(host, context.state_directory, &steps)?;
+    unfinished::mark(host, context.state_directory)?;
     effect::perform(context, &facts, &steps, &mut earlier).await?;
     import_archives(context, &images)?;
+    unfinished::unmark(host, context.state_directory)?;
     Ok(Preparation::Done(Prepared { version: supply.version().to_owned(), identity }))
 }
 
