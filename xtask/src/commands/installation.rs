@@ -99,12 +99,13 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 /// Extracts the program from the archive, as the guide describes.
 fn unpack(files: &[PathBuf], directory: &Path) -> Result<PathBuf, Error> {
     let mut tar = Command::new("tar");
-    tar.arg("--extract").arg("--directory").arg(directory);
+    tar.args(["--extract", "--verbose", "--directory"]).arg(directory);
     tar.args(["--strip-components", "1", "--wildcards", "*/kubewright"]);
     for archive in packages_of(files, "gz") {
         tar.arg("--file").arg(archive);
     }
-    answer(&mut tar)?;
+    let extracted = answer(&mut tar)?;
+    expect("the guide's pattern matches only the binary", extracted.lines().count() == 1, &extracted)?;
     Ok(directory.join("kubewright"))
 }
 

@@ -82,6 +82,8 @@ impl Stage {
             .args(["--create", "--use-compress-program=gzip --best --no-name", "--file"])
             .arg(archive)
             .args(["--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mode=u+rw,go+r,go-w"])
+            // The pattern `*/kubewright` must match only the binary.
+            .arg("--transform=s,^man/kubewright,man/man1,")
             .args([&format!("--mtime=@{}", commit.time), &format!("--transform=s,^,{name}/,")])
             .args([PROGRAM, "man", "completion", "LICENSE", "README.md", "10-kubeadm.conf"]);
         answer(&mut tar).map(drop)
