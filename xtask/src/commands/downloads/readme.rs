@@ -28,6 +28,12 @@ pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Pa
     serve(machine, sites, "")?;
     let prepare = format!("SSL_CERT_FILE=/root/sites/ca.pem {PREPARE} {MIRROR}");
     step(progress, machine, PREPARE, &prepare)?;
+    let advised = format!("{PREPARE} --kubernetes-version {}", set.version);
+    let repair = format!(
+        "echo 0 >/proc/sys/net/ipv4/ip_forward && kubewright node check --ignore-preflight-errors SystemVerification 2>&1 |
+        grep 'run `{advised}`' && SSL_CERT_FILE=/root/sites/ca.pem {advised} {MIRROR} && grep 1 /proc/sys/net/ipv4/ip_forward"
+    );
+    step(progress, machine, "the advice of node check keeps the version, and works", &repair)?;
     flannel.iter().try_for_each(|image| import_images(machine, &image.archive))?;
     // The configuration has only what a machine needs that shares this host's kernel.
     let config = init_config(lab, machine, &set.version)?.replace("podSubnet:", "# podSubnet:");
