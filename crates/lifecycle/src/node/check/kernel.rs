@@ -115,8 +115,10 @@ fn selinux(host: &dyn Observe) -> Result<Fact, HostError> {
     };
     let remark = (mode == "enforcing").then(|| {
         let message = "containers can read files of the host only if these have the right labels";
-        Remark::new(HostReadiness::Note, message)
-            .fixed_by("install the package container-selinux; or only log violations: kubewright node prepare --selinux permissive")
+        Remark::new(HostReadiness::Note, message).fixed_by(format!(
+            "install the package container-selinux; or only log violations: {} --selinux permissive",
+            prepare_command(host)
+        ))
     });
     let confined = (mode == "enforcing" && confines_kubelet(host)?).then(|| {
         let message = "this policy confines the kubelet, which then cannot reach containerd; that begins when files are relabeled";

@@ -8,6 +8,7 @@ use cluster::api::ip::Subnet;
 use host::facts::{Interface, NetworkFacts, Route};
 use host::{HostError, Observe, service};
 use kubeadm::network::choose_range;
+use kubeadm::observed::prepare_command::prepare_command;
 use kubeadm::observed::this_node::has_control_plane;
 use kubeadm::preflight::{Check, OTHER_NETWORKS, checks, opened_ufw};
 
@@ -105,10 +106,14 @@ fn adapters(look: &Look<'_>) -> Result<Fact, HostError> {
         }
     }
     let found = CheckResult::texts(adapters.iter().map(|(name, address)| format!("{name} {address}")));
-    Ok(Fact::new(ADAPTERS, found).with(judge_adapters(&network, &adapters)))
+    Ok(Fact::new(ADAPTERS, found).with(judge_adapters(&network, &adapters, &prepare_command(look.host))))
 }
 
-pub(super) fn judge_adapters(network: &NetworkFacts, adapters: &[(&str, IpAddr)]) -> Option<Remark> {
+pub(super) fn judge_adapters(
+    network: &NetworkFacts,
+    adapters: &[(&str, IpAddr)],
+    prepare_command: &str,
+) -> Option<Remark> {
     let has =
         |interface: &Interface, wanted| interface.addresses.iter().any(|(address, _)| *address == wanted);
     let chosen = chosen_address(network);
@@ -122,7 +127,7 @@ pub(super) fn judge_adapters(network: &NetworkFacts, adapters: &[(&str, IpAddr)]
         let message =
             "no adapter with an address has the default route, so the address of the node is not known";
         return Some(Remark::new(HostReadiness::Note, message).fixed_by(format!(
-            "add a route for Services, kubewright node prepare --route {name}, and name the address on control-plane \
+            "add a route for Services, {prepare_command} --route {name}, and name the address on control-plane \
              nodes: --apiserver-advertise-address {address}"
         )));
     };
@@ -135,11 +140,14 @@ pub(super) fn judge_adapters(network: &NetworkFacts, adapters: &[(&str, IpAddr)]
     }
     let (name, address) = adapters.iter().find(|(name, _)| *name != adapter)?;
     Some(
-        Remark::new(HostReadiness::Note, format!("of several network adapters, Kubernetes uses {adapter}, which has the default route"))
-            .fixed_by(format!(
-                "if other nodes are reached by {name}: kubewright node prepare --route {name}, then init or join with \
+        Remark::new(
+            HostReadiness::Note,
+            format!("of several network adapters, Kubernetes uses {adapter}, which has the default route"),
+        )
+        .fixed_by(format!(
+            "if other nodes are reached by {name}: {prepare_command} --route {name}, then init or join with \
                  --apiserver-advertise-address {address} on control-plane nodes"
-            )),
+        )),
     )
 }
 

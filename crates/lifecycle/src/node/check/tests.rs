@@ -156,7 +156,8 @@ fn the_adapter_of_the_default_route_is_the_one_that_counts() {
     let adapters = [("eth0", [10, 0, 0, 2].into()), ("eth1", [192, 168, 5, 2].into())];
     let judge = |routes: &[Route], adapters| {
         let network = NetworkFacts { interfaces: interfaces.clone(), routes: Some(routes.to_vec()) };
-        network::judge_adapters(&network, adapters).map(|remark| remark.help.unwrap())
+        network::judge_adapters(&network, adapters, "kubewright node prepare")
+            .map(|remark| remark.help.unwrap())
     };
     assert_eq!(judge(std::slice::from_ref(&route), &adapters[..1]), None);
     let help = judge(&[route], &adapters).unwrap();
