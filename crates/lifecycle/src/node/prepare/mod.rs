@@ -182,7 +182,10 @@ async fn carry_out(
     effect::try_out(host, &facts, &steps)?;
     // Record the original state first, or an interrupted run could not be undone.
     earlier.note(host, context.state_directory, &steps)?;
-    unfinished::mark(host, context.state_directory)?;
+    // A node has all that it needs, whatever becomes of this run.
+    if !facts.is_in_use {
+        unfinished::mark(host, context.state_directory)?;
+    }
     effect::perform(context, &facts, &steps, &mut earlier).await?;
     import_archives(context, &images)?;
     unfinished::unmark(host, context.state_directory)?;
