@@ -26,7 +26,7 @@ use super::{cluster_configuration, configurations, former_flannel, open, variant
 use crate::config::object_file::fields_at;
 use crate::context::event::NetworkNotice;
 use crate::context::question::{Question, confirm};
-use crate::observed::prepare_command::prepare_command;
+use crate::preflight::prepare_command::prepare_command;
 use crate::{Context, Event};
 
 /// The options of `network apply`.

@@ -22,7 +22,6 @@ pub mod node_limit;
 pub mod node_object;
 pub mod packages;
 pub mod pod_volumes;
-pub mod prepare_command;
 pub mod private_place;
 pub mod restored;
 pub mod self_hosted;

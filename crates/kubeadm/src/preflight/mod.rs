@@ -18,6 +18,7 @@ pub mod kube_proxy;
 pub mod names;
 pub mod objection;
 pub mod patch_contents;
+pub mod prepare_command;
 pub mod refused;
 pub(crate) mod run_checks;
 pub mod runtime;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use super::View;
+use super::prepare_command::prepare_command;
 use crate::context::finding::Problem;
-use crate::observed::prepare_command::prepare_command;
 
 const SWAPS: &str = "/proc/swaps";
 /// The commands that turn swap off permanently. The entries stay in fstab, because systemd would otherwise activate the

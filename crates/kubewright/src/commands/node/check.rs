@@ -2,7 +2,7 @@
 
 use host::Code;
 use host::diagnostic::ExitStatus;
-use kubeadm::observed::prepare_command::prepare_command;
+use kubeadm::preflight::prepare_command::prepare_command;
 use lifecycle::node::check::{
     CheckRequest, CheckResult, Checked, Fact, HostReadiness, Remark, check, check_windows,
 };

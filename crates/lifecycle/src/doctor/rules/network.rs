@@ -7,7 +7,7 @@ use cluster::api::component::IPVS_ENDS;
 use host::{Code, ShellWord};
 
 use kubeadm::network::{self, AgentPod, Kubelet, NetworkStatus};
-use kubeadm::observed::prepare_command::prepare_command;
+use kubeadm::preflight::prepare_command::prepare_command;
 use serde_json::Value;
 
 use super::Rule;

@@ -9,8 +9,8 @@ use kubeadm::actions::bundled::layout::Layout;
 use kubeadm::actions::node::containerd::CONFIG;
 use kubeadm::observed::containerd::NAME;
 use kubeadm::observed::evidence;
-use kubeadm::observed::prepare_command::prepare_command;
 use kubeadm::observed::service::Service;
+use kubeadm::preflight::prepare_command::prepare_command;
 
 use super::Rule;
 use super::kubelet::set_field;

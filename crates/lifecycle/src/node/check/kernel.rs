@@ -6,8 +6,8 @@ use cluster::artifacts::layout::SELINUX_ENFORCE;
 use host::{HostError, Observe};
 use kubeadm::observed::distribution::Family;
 use kubeadm::observed::packages::KUBELET_PROGRAM;
-use kubeadm::observed::prepare_command::prepare_command;
 use kubeadm::preflight::check::KubeletOf;
+use kubeadm::preflight::prepare_command::prepare_command;
 use kubeadm::preflight::{Check, Hierarchy, hierarchy};
 
 use super::boot;

@@ -8,8 +8,8 @@ use cluster::api::ip::Subnet;
 use host::facts::{Interface, NetworkFacts, Route};
 use host::{HostError, Observe, service};
 use kubeadm::network::choose_range;
-use kubeadm::observed::prepare_command::prepare_command;
 use kubeadm::observed::this_node::has_control_plane;
+use kubeadm::preflight::prepare_command::prepare_command;
 use kubeadm::preflight::{Check, OTHER_NETWORKS, checks, opened_ufw};
 
 use super::{CheckResult, Fact, HostReadiness, Look, Remark};

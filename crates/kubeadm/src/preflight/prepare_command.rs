@@ -4,8 +4,8 @@ use cluster::api::version::KubernetesVersion;
 use cluster::release::Release;
 use host::Observe;
 
-use super::packages::is_kubelet_packaged;
 use crate::config::release_choice::kubelet_version;
+use crate::observed::packages::is_kubelet_packaged;
 
 const COMMAND: &str = "kubewright node prepare";
 
