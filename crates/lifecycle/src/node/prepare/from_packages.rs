@@ -75,7 +75,9 @@ impl Packages {
         let published =
             if manager == PackageManager::Apt { "Release.key" } else { "repodata/repomd.xml.key" };
         let key = async || key(context, repository.key.as_deref(), &format!("{place}{published}")).await;
+        let is_default = repository.address == PUBLISHED && repository.key.is_none();
         let files = match manager {
+            _ if is_default && has_mirror(host, manager, &minor)? => Vec::new(),
             PackageManager::Apt if is_listed_by_others(host, &place)? => Vec::new(),
             PackageManager::Apt => for_apt(&place, key().await?),
             _ => for_rpm(manager, &place, key().await?),
@@ -207,6 +209,26 @@ fn is_listed_by_others(host: &dyn Observe, place: &str) -> Result<bool, PrepareE
     Ok(apt_sources(host)?.iter().any(|url| plain(url) == plain(place)) && !is_own)
 }
 
+/// Whether the host's file for the repository names a mirror of this minor version.
+fn has_mirror(host: &dyn Observe, manager: PackageManager, minor: &str) -> Result<bool, HostError> {
+    let content = host.read(Path::new(repository_file(manager)))?.unwrap_or_default();
+    let is_mirror = |line: &str| {
+        ["deb", "baseurl"].iter().any(|keyword| line.trim_start().starts_with(keyword))
+            && line.contains(minor)
+            && !line.contains(PUBLISHED)
+    };
+    Ok(String::from_utf8_lossy(&content).lines().any(is_mirror))
+}
+
+/// Returns the file that names the Kubernetes repository.
+fn repository_file(manager: PackageManager) -> &'static str {
+    match manager {
+        PackageManager::Apt => APT_LIST,
+        PackageManager::Zypper => "/etc/zypp/repos.d/kubernetes.repo",
+        PackageManager::Dnf | PackageManager::Yum => "/etc/yum.repos.d/kubernetes.repo",
+    }
+}
+
 /// Returns the key and the source list for apt. The key is trusted for this repository only, and its extension tells
 /// apt whether it is armored.
 fn for_apt(place: &str, key: Vec<u8>) -> Vec<(PathBuf, Vec<u8>)> {
@@ -219,14 +241,10 @@ fn for_apt(place: &str, key: Vec<u8>) -> Vec<(PathBuf, Vec<u8>)> {
 /// Returns the key and the repository file for rpm-based managers. The key is a local file, because they would
 /// otherwise download it themselves, even over an insecure connection.
 fn for_rpm(manager: PackageManager, place: &str, key: Vec<u8>) -> Vec<(PathBuf, Vec<u8>)> {
-    let directory = match manager {
-        PackageManager::Zypper => "/etc/zypp/repos.d",
-        _ => "/etc/yum.repos.d",
-    };
     let list = format!(
         "[{REPOSITORY}]\nname=Kubernetes\nbaseurl={place}\nenabled=1\ngpgcheck=1\ngpgkey=file://{RPM_KEY}\nexclude={EXCLUDED}\n"
     );
-    vec![(RPM_KEY.into(), key), (Path::new(directory).join("kubernetes.repo"), list.into())]
+    vec![(RPM_KEY.into(), key), (repository_file(manager).into(), list.into())]
 }
 
 fn is_any(host: &dyn Observe, paths: &[&str]) -> Result<bool, HostError> {
@@ -335,6 +353,22 @@ mod tests {
         assert_eq!(files[0], "-----BEGIN");
         assert!(files[1].contains(&format!("gpgkey=file://{RPM_KEY}\nexclude=kubelet ")));
         assert!(files[2].contains("EnvironmentFile=-/etc/sysconfig/kubelet\n"));
+    }
+
+    #[test]
+    fn a_mirror_of_the_same_minor_version_is_recognized() {
+        for (manager, content, expected) in [
+            (PackageManager::Apt, "deb [signed-by=/key] http://mirror.invalid/v1.37/deb/ /\n", true),
+            (PackageManager::Apt, "deb http://mirror.invalid/v1.36/deb/ /\n", false),
+            (PackageManager::Apt, "# deb http://mirror.invalid/v1.37/deb/ /\n", false),
+            (PackageManager::Apt, "deb https://pkgs.k8s.io/core:/stable:/v1.37/deb/ /\n", false),
+            (PackageManager::Dnf, "[kubernetes]\r\nbaseurl = http://mirror.invalid/v1.37/rpm/\r\n", true),
+            (PackageManager::Zypper, "baseurl=https://pkgs.k8s.io/core:/stable:/v1.37/rpm/\n", false),
+        ] {
+            let mut machine = FakeHost::ready();
+            machine.file(repository_file(manager), content);
+            assert_eq!(has_mirror(&machine, manager, "v1.37").unwrap(), expected, "{content}");
+        }
     }
 
     /// Over plain HTTP, an attacker on the network path could replace the key as well as the packages.
