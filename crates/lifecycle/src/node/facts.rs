@@ -179,7 +179,8 @@ impl HostFacts {
             // If that is unknown, no bundle may replace the files. The download of the packages then reports the cause.
             has_packages: packages::is_kubelet_packaged(host).unwrap_or(true),
             lacks_ipv6_forwarding: !is_node && lacks_ipv6_forwarding(host),
-            is_partly_prepared: !is_node && unfinished::may_be_marked(host, context.state_directory),
+            is_partly_prepared: !is_node
+                && unfinished::is_marked(host, context.state_directory).unwrap_or(true),
             serves_others: !is_node && serves_others(host),
             is_unsettled: is_unsettled(context),
             renews_certificates: renews_certificates(host),

@@ -7,6 +7,7 @@ use cluster::api::component::IPVS_ENDS;
 use host::{Code, ShellWord};
 
 use kubeadm::network::{self, AgentPod, Kubelet, NetworkStatus};
+use kubeadm::observed::packages::is_kubelet_packaged;
 use kubeadm::preflight::prepare_command::prepare_command;
 use serde_json::Value;
 
@@ -105,12 +106,16 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
     }
     let message =
         format!("the network program {} is missing, so new Pods get no addresses", missing.join(", "));
+    // With packages, `node prepare` does not restore the files of one that is installed.
+    let download = matches!(is_kubelet_packaged(look.host), Ok(false)).then(|| {
+        Step::alternative("or install the plugins of the project").running(prepare_command(look.host))
+    });
     vec![
         Fault::cause(Part::PodNetwork, Code("doctor.network-program"), message)
             .on(node)
             .seen(format!("{shown} names it, and it is not in {}", PROGRAMS[0]))
-            .decide("install the package kubernetes-cni, or restart the Pod of the network that brings the program")
-       .advise(Step::alternative("or install the plugins of the project").running(prepare_command(look.host))),
+            .decide("install or reinstall the package kubernetes-cni, or restart the Pod of the network that brings the program")
+            .advise_all(download),
     ]
 }
 

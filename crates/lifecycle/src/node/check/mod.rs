@@ -72,8 +72,11 @@ struct Look<'a> {
 /// Checks a Linux machine.
 pub async fn check(context: Context<'_>, request: &CheckRequest) -> Result<Checked, NodeError> {
     check_with(context, request, |look| {
-        Ok([machine::facts(look)?, kernel::facts(look)?, network::facts(look)?, software::facts(look)?]
-            .concat())
+        let mut facts =
+            [machine::facts(look)?, kernel::facts(look)?, network::facts(look)?, software::facts(look)?]
+                .concat();
+        facts.extend(software::preparation(look, context.state_directory));
+        Ok(facts)
     })
     .await
 }
@@ -86,7 +89,7 @@ pub async fn check_windows(context: Context<'_>, request: &CheckRequest) -> Resu
 async fn check_with(
     context: Context<'_>,
     request: &CheckRequest,
-    facts_of: fn(&Look<'_>) -> Result<Vec<Fact>, HostError>,
+    facts_of: impl Fn(&Look<'_>) -> Result<Vec<Fact>, HostError>,
 ) -> Result<Checked, NodeError> {
     let host = context.host;
     let is_node = sign_of_node(host)?.is_some();

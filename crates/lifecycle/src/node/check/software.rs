@@ -17,7 +17,7 @@ use serde_json::Value;
 use upstream::containerd::{ContainerdVersion, VULNERABILITIES};
 
 use super::{CheckResult, Fact, HostReadiness, Look, Remark};
-use crate::node::prepare::{effect, facts::serving, runtime};
+use crate::node::prepare::{effect, facts::serving, runtime, unfinished};
 
 /// The executables of known container runtimes.
 const RUNTIMES: [&str; 3] = ["containerd", "crio", "dockerd"];
@@ -29,6 +29,21 @@ pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
         Fact::new("programs", found_programs(look)).with(look.find(&checks::programs(Release::newest()))),
     );
     Ok(facts)
+}
+
+/// Reports a `node prepare` that has not ended: its kubelet and its container runtime can be there without the images.
+pub(super) fn preparation(look: &Look<'_>, state: &Path) -> Option<Fact> {
+    const NAME: &str = "preparation";
+    if look.is_node {
+        return None;
+    }
+    let Ok(is_marked) = unfinished::is_marked(look.host, state) else {
+        return Some(Fact::new(NAME, CheckResult::Unknown));
+    };
+    let remark =
+        Remark::new(HostReadiness::Prepare, "`node prepare` has not finished, so images may be missing")
+            .fixed_by("repeat that command with the same flags");
+    is_marked.then(|| Fact::new(NAME, CheckResult::Text("unfinished".into())).with([remark]))
 }
 
 fn found_programs(look: &Look<'_>) -> CheckResult {
@@ -149,9 +164,16 @@ fn kubernetes_packages(look: &Look<'_>) -> Result<Fact, HostError> {
 
 fn plugins(look: &Look<'_>) -> Result<Fact, HostError> {
     let names = look.host.list(Path::new(CNI_PLUGINS_DIR))?.unwrap_or_default();
-    let missing = names
-        .is_empty()
-        .then(|| Remark::new(HostReadiness::Prepare, format!("{CNI_PLUGINS_DIR} has no network plugins")));
+    let missing = names.is_empty().then(|| {
+        let message = format!("{CNI_PLUGINS_DIR} has no network plugins");
+        // `node prepare` does not restore the files of a package that is installed.
+        if matches!(packages::is_kubelet_packaged(look.host), Ok(true)) {
+            Remark::new(HostReadiness::Prepare, message)
+                .fixed_by("install or reinstall the package kubernetes-cni")
+        } else {
+            Remark::new(HostReadiness::Prepare, message)
+        }
+    });
     Ok(Fact::new("network-plugins", CheckResult::texts(names.iter().map(|name| name.to_string_lossy())))
         .with(missing))
 }

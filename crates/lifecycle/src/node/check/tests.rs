@@ -198,3 +198,12 @@ fn a_module_that_is_not_installed_needs_its_package() {
             .contains(&format!("kernel-modules-extra-{release}"))
     );
 }
+
+#[test]
+fn an_unfinished_preparation_is_reported() {
+    let mut host = FakeHost::ready();
+    let facts = look_at(host.clone(), &CheckRequest::default()).facts;
+    assert!(facts.iter().all(|fact| fact.name != "preparation"));
+    host.file("/var/lib/kubewright/earlier/unfinished", "");
+    assert_eq!(fact(&host, "preparation"), (text("unfinished"), HostReadiness::Prepare));
+}

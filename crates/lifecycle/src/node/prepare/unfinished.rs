@@ -20,7 +20,7 @@ pub(super) fn unmark(host: &dyn Host, state: &Path) -> Result<(), HostError> {
     host.remove_file(&state.join(MARK)).map(drop)
 }
 
-/// Whether the mark is set, or it is unknown whether it is.
-pub(in crate::node) fn may_be_marked(host: &dyn Observe, state: &Path) -> bool {
-    !matches!(host.info(&state.join(MARK)), Ok(None))
+/// Whether the mark is set.
+pub(in crate::node) fn is_marked(host: &dyn Observe, state: &Path) -> Result<bool, HostError> {
+    Ok(host.info(&state.join(MARK))?.is_some())
 }
