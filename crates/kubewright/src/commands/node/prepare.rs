@@ -156,7 +156,7 @@ fn repository(command: &Command<'_>) -> Repository {
         named => named.to_owned(),
     };
     Repository {
-        address: flags.string(names::REPOSITORY).to_owned(),
+        address: flags.changed(names::REPOSITORY).then(|| flags.string(names::REPOSITORY).to_owned()),
         version,
         key: Some(flags.string(names::REPOSITORY_KEY)).filter(|path| !path.is_empty()).map(PathBuf::from),
         has_crictl: flags.bool(names::CRICTL),

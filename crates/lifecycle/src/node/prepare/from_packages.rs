@@ -38,8 +38,8 @@ const DROP_INS: [&str; 2] = [
 /// The package repository for a Kubernetes version.
 #[derive(Clone, Debug)]
 pub struct Repository {
-    /// The base URL, with one directory per minor version.
-    pub address: String,
+    /// The base URL, with one directory per minor version; `None` for the host's mirror, or else for [`PUBLISHED`].
+    pub address: Option<String>,
     /// A patch version, or a minor version such as `v1.37` for its latest patch release.
     pub version: String,
     /// The file with the signing key; `None` to download the key from the repository.
@@ -71,16 +71,18 @@ impl Packages {
         let (minor, patch) = parse_version(&repository.version)
             .ok_or_else(|| PrepareError::PackageVersion { version: repository.version.clone() })?;
         let kind = if manager == PackageManager::Apt { "deb" } else { "rpm" };
-        let place = format!("{}/{minor}/{kind}/", repository.address.trim_end_matches('/'));
+        let address = repository.address.as_deref().unwrap_or(PUBLISHED);
+        let place = format!("{}/{minor}/{kind}/", address.trim_end_matches('/'));
         let published =
             if manager == PackageManager::Apt { "Release.key" } else { "repodata/repomd.xml.key" };
         let key = async || key(context, repository.key.as_deref(), &format!("{place}{published}")).await;
-        let is_default = repository.address == PUBLISHED && repository.key.is_none();
-        let files = match manager {
-            _ if is_default && has_mirror(host, manager, &minor)? => Vec::new(),
-            PackageManager::Apt if is_listed_by_others(host, &place)? => Vec::new(),
-            PackageManager::Apt => for_apt(&place, key().await?),
-            _ => for_rpm(manager, &place, key().await?),
+        let is_default = repository.address.is_none() && repository.key.is_none();
+        let mirror = if is_default { for_mirror(host, manager, &minor)? } else { None };
+        let files = match (mirror, manager) {
+            (Some(content), _) => vec![(repository_file(manager).into(), content)],
+            (None, PackageManager::Apt) if is_listed_by_others(host, &place)? => Vec::new(),
+            (None, PackageManager::Apt) => for_apt(&place, key().await?),
+            (None, _) => for_rpm(manager, &place, key().await?),
         };
         let version = patch.as_ref().map_or_else(|| minor.clone(), |patch| format!("v{patch}"));
         let has_crictl = repository.has_crictl;
@@ -209,15 +211,30 @@ fn is_listed_by_others(host: &dyn Observe, place: &str) -> Result<bool, PrepareE
     Ok(apt_sources(host)?.iter().any(|url| plain(url) == plain(place)) && !is_own)
 }
 
-/// Whether the host's file for the repository names a mirror of this minor version.
-fn has_mirror(host: &dyn Observe, manager: PackageManager, minor: &str) -> Result<bool, HostError> {
+/// Returns the host's file for the repository, if it names a mirror of this minor version.
+///
+/// For dnf and yum, that file also holds the packages, so it gets a line `exclude` if it has none.
+fn for_mirror(
+    host: &dyn Observe,
+    manager: PackageManager,
+    minor: &str,
+) -> Result<Option<Vec<u8>>, HostError> {
     let content = host.read(Path::new(repository_file(manager)))?.unwrap_or_default();
-    let is_mirror = |line: &str| {
+    let mut lines: Vec<&[u8]> = content.split_inclusive(|byte| *byte == b'\n').collect();
+    let is_mirror = |line: &&[u8]| {
+        let line = String::from_utf8_lossy(line);
         ["deb", "baseurl"].iter().any(|keyword| line.trim_start().starts_with(keyword))
             && line.contains(minor)
             && !line.contains(PUBLISHED)
     };
-    Ok(String::from_utf8_lossy(&content).lines().any(is_mirror))
+    let Some(position) = lines.iter().position(is_mirror) else { return Ok(None) };
+    let exclusion = format!("exclude={EXCLUDED}\n");
+    if matches!(manager, PackageManager::Dnf | PackageManager::Yum)
+        && !lines.iter().any(|line| line.starts_with(b"exclude"))
+    {
+        lines.insert(position, exclusion.as_bytes());
+    }
+    Ok(Some(lines.concat()))
 }
 
 /// Returns the file that names the Kubernetes repository.
@@ -282,7 +299,7 @@ mod tests {
     use super::*;
 
     fn repository(version: &str) -> Repository {
-        let address = "file:///srv/packages".to_owned();
+        let address = Some("file:///srv/packages".to_owned());
         Repository { address, version: version.to_owned(), key: None, has_crictl: false }
     }
 
@@ -367,7 +384,19 @@ mod tests {
         ] {
             let mut machine = FakeHost::ready();
             machine.file(repository_file(manager), content);
-            assert_eq!(has_mirror(&machine, manager, "v1.37").unwrap(), expected, "{content}");
+            assert_eq!(for_mirror(&machine, manager, "v1.37").unwrap().is_some(), expected, "{content}");
+        }
+    }
+
+    #[test]
+    fn a_mirror_of_dnf_excludes_the_packages_once() {
+        let address = "baseurl=http://mirror.invalid/v1.37/rpm/\n";
+        let expected = format!("[kubernetes]\nexclude={EXCLUDED}\n{address}");
+        for content in [format!("[kubernetes]\n{address}"), expected.clone()] {
+            let mut machine = FakeHost::ready();
+            machine.file(repository_file(PackageManager::Dnf), content);
+            let kept = for_mirror(&machine, PackageManager::Dnf, "v1.37").unwrap();
+            assert_eq!(kept.as_deref(), Some(expected.as_bytes()));
         }
     }
 
@@ -380,7 +409,7 @@ mod tests {
                 machine.programs.insert(program);
                 machine.file("/etc/os-release", format!("ID={id}\n")).file("/root/key", "-----BEGIN");
                 let repository =
-                    Repository { address: "http://mirror.invalid".into(), key, ..repository("v1.37") };
+                    Repository { address: Some("http://mirror.invalid".into()), key, ..repository("v1.37") };
                 let testbed = Testbed::new(machine);
                 testbed.run(async |context| Packages::open(context, &repository).await.map(|it| it.files)).0
             };

@@ -126,7 +126,7 @@ mod tests {
         let check = |notes: &str, expected: bool| {
             let (steps, _) = Testbed::new(machine.clone()).run(async |context| {
                 let repository = Repository {
-                    address: "file:///srv".into(),
+                    address: Some("file:///srv".into()),
                     version: "v1.37".into(),
                     key: None,
                     has_crictl: false,
