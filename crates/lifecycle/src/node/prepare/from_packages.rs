@@ -109,7 +109,10 @@ impl Packages {
         for (path, content) in &self.files {
             if host.read(path)?.as_ref() != Some(content) {
                 let content = Content::Made(content.clone());
-                steps.push(Step::Write { path: path.clone(), mode: 0o644, content });
+                // The address of a mirror may contain a password, so its file must not become more readable.
+                let earlier = host.info(path)?.filter(|_| path == Path::new(repository_file(self.manager)));
+                let mode = earlier.map_or(0o644, |file| file.mode & 0o644);
+                steps.push(Step::Write { path: path.clone(), mode, content });
             }
         }
         if !names.is_empty() {
@@ -398,6 +401,27 @@ mod tests {
             let kept = for_mirror(&machine, PackageManager::Dnf, "v1.37").unwrap();
             assert_eq!(kept.as_deref(), Some(expected.as_bytes()));
         }
+    }
+
+    #[test]
+    fn a_private_repository_file_stays_private() {
+        let path = Path::new(repository_file(PackageManager::Dnf));
+        let mut machine = FakeHost::ready();
+        machine.programs.insert("dnf");
+        machine
+            .file("/etc/os-release", "ID=fedora\n")
+            .file(repository_file(PackageManager::Dnf), "")
+            .says("RpmPackages([])", output(true, "kubernetes-cni\t1.8.0\n"));
+        let (steps, _) = Testbed::new(machine).run(async |context| {
+            let content = b"[kubernetes]\nbaseurl=https://user:password@mirror.invalid/v1.37/rpm/\n";
+            context.host.write_file(&host::files::FileSpec::new(path, 0o600, content))?;
+            let packages =
+                Packages::open(context, &Repository { address: None, ..repository("v1.37") }).await?;
+            packages.programs(context.host, &Facts::observe(context.host, false)?)
+        });
+        assert!(
+            matches!(&steps.unwrap()[0], Step::Write { path: written, mode: 0o600, .. } if written == path)
+        );
     }
 
     /// Over plain HTTP, an attacker on the network path could replace the key as well as the packages.
