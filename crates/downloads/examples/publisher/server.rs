@@ -173,7 +173,9 @@ fn send(stream: &mut impl Write, reply: Reply, offset: u64) -> io::Result<()> {
     let (mut body, total): (Box<dyn Read>, u64) = match reply.body {
         Body::Bytes(bytes) => {
             let total = bytes.len() as u64;
-            (Box::new(io::Cursor::new(bytes.into_iter().skip(offset as usize).collect::<Vec<_>>())), total)
+            let mut rest = io::Cursor::new(bytes);
+            rest.set_position(offset);
+            (Box::new(rest), total)
         }
         Body::File(path) => {
             let mut file = std::fs::File::open(path)?;
