@@ -47,19 +47,29 @@ impl Component {
             return Vec::new();
         };
         let list = |field: &str| container[field].as_array().into_iter().flatten();
-        let variables = || list("env").filter_map(|it| Some((it["name"].as_str()?, it["value"].as_str()?)));
-        let expand = |value: &str| {
-            variables()
-                .fold(value.to_owned(), |text, (name, value)| text.replace(&format!("$({name})"), value))
-        };
         // etcd also takes each argument from a variable.
-        let from_variables = variables().filter(|_| self == Self::Etcd).filter_map(|(name, value)| {
-            Some((name.strip_prefix("ETCD_")?.to_lowercase().replace('_', "-"), value.to_owned()))
-        });
+        let from_variables =
+            variables(container).filter(|_| self == Self::Etcd).filter_map(|(name, value)| {
+                Some((name.strip_prefix("ETCD_")?.to_lowercase().replace('_', "-"), value.to_owned()))
+            });
         let flags = list("command").chain(list("args")).filter_map(|word| word.as_str()?.strip_prefix("--"));
         let flags = flags.map(|flag| flag.split_once('=').unwrap_or((flag, "true")));
-        from_variables.chain(flags.map(|(name, value)| (name.to_owned(), expand(value)))).collect()
+        let flags = flags.map(|(name, value)| (name.to_owned(), expand_variables(container, value)));
+        from_variables.chain(flags).collect()
     }
+}
+
+/// Replaces each `$(NAME)` by the value that the container's `env` states. Other references stay as they are.
+pub fn expand_variables(container: &Value, word: &str) -> String {
+    // A value may refer to the variables before it.
+    variables(container)
+        .rfold(word.to_owned(), |text, (name, value)| text.replace(&format!("$({name})"), value))
+}
+
+/// Names and values of the variables whose value the container states.
+fn variables(container: &Value) -> impl DoubleEndedIterator<Item = (&str, &str)> {
+    let all = container["env"].as_array().into_iter().flatten();
+    all.filter_map(|it| Some((it["name"].as_str()?, it["value"].as_str()?)))
 }
 
 /// Kubernetes accepts `_` for `-` in names, and etcd accepts one leading dash. `-v4` is a short flag with its value.

@@ -35,6 +35,7 @@ use crate::release::Release;
 
 pub use authorization::AuthorizationWarning;
 pub use certificate_signer::{CERTIFICATE_SIGNER, certificate_signer};
+pub use command_line::expand_variables;
 pub use component::Component;
 pub use edits::{Edit, merge_edits};
 pub use etcd::{ETCD_CLIENT_URLS, EtcdMember, EtcdPodInput, client_url, etcd, peer_url};

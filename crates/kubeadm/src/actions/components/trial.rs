@@ -6,6 +6,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use cluster::artifacts::static_pod::{Component, expand_variables};
 use cluster::kube::{Deadline, Poll};
 use cri::{CgroupDriver, Limits, Program, Runtime};
 use host::{Host, Observe};
@@ -15,6 +16,7 @@ use crate::actions::error::ChangeError;
 use crate::context::finding::{Finding, Severity};
 use crate::observed::evidence::{said, telling};
 use crate::observed::kubelet_settings::KubeletSettings;
+use crate::observed::manifest::Manifest;
 use crate::preflight::upgrade_check::UpgradeCheck;
 use crate::preflight::{IgnoredChecks, Report};
 use crate::{Event, Reporter};
@@ -28,6 +30,7 @@ const HOUSEKEEPING_PERIOD: Duration = Duration::from_secs(2);
 /// A run may need several attempts to fit between two such rounds.
 const ATTEMPTS: usize = 5;
 const LOG_TIMEOUT: Duration = Duration::from_secs(3);
+const PROBES: [&str; 3] = ["startupProbe", "livenessProbe", "readinessProbe"];
 /// The exit codes after SIGKILL and SIGTERM.
 const KILLED: [i32; 2] = [128 + 9, 128 + 15];
 
@@ -69,7 +72,9 @@ async fn find_refusals(
 ) -> Result<(), cri::Error> {
     let runtime = Runtime::connect(&trial.cri_socket, Limits::default()).await?;
     for (component, manifest) in &trial.manifests {
-        let Some(program) = program(component, manifest) else { continue };
+        let Some(container) = container(component, manifest) else { continue };
+        findings.extend(check_probes(component, &container));
+        let Some(program) = program(component, &container) else { continue };
         // Some registries give images only to the kubelet, so the image may not be pulled yet.
         if !runtime.has_image(&program.image).await? {
             let message = format!("did not test whether {component} starts: its image is not there yet");
@@ -174,11 +179,18 @@ async fn read_log(host: &dyn Observe, log: &Path) -> Option<String> {
     }
 }
 
-/// The first container of a manifest, with `--version` appended to its command.
-fn program(component: &str, manifest: &str) -> Option<Program> {
-    let pod = yaml::parse(manifest).ok()?.root.to_json();
-    let container = pod.pointer("/spec/containers/0")?;
-    let command = container.get("command")?.as_array()?.iter().filter_map(Value::as_str).map(str::to_owned);
+/// The container that runs the component, with `args` moved into its command. If a wrapper starts the component, it is the first.
+fn container(name: &str, manifest: &str) -> Option<Value> {
+    let component = Component::ALL.into_iter().find(|component| component.name() == name)?;
+    let manifest = Manifest::parse(manifest, component)?;
+    let place = component.container_in(manifest.pod());
+    manifest.pod().pointer(place.as_deref().unwrap_or("/spec/containers/0")).cloned()
+}
+
+/// A container's command as the kubelet would expand it, with `--version` appended.
+fn program(component: &str, container: &Value) -> Option<Program> {
+    let words = container.get("command")?.as_array()?.iter().filter_map(Value::as_str);
+    let command = words.map(|word| expand_variables(container, word));
     Some(Program {
         name: component.to_owned(),
         image: container.get("image")?.as_str()?.to_owned(),
@@ -186,6 +198,15 @@ fn program(component: &str, manifest: &str) -> Option<Program> {
         sees: Vec::new(),
         changes: Vec::new(),
     })
+}
+
+/// The probes get their host from an argument such as `bind-address`, but the kubelet expands no variable there.
+fn check_probes(component: &str, container: &Value) -> Option<Finding> {
+    let mut hosts = PROBES.iter().filter_map(|probe| container[probe]["httpGet"]["host"].as_str());
+    let host = hosts.find(|host| host.contains("$("))?;
+    let reason =
+        format!("its probes would ask the host {host}, because the kubelet expands no variable in a probe");
+    Some(refusal(component, &reason, "write the address itself in the argument"))
 }
 
 fn refusal(component: &str, reason: &str, remedy: &str) -> Finding {
@@ -199,6 +220,8 @@ fn warning(message: String) -> Finding {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::testbed::fake_host::FakeHost;
 
@@ -222,10 +245,18 @@ mod tests {
 
     #[test]
     fn a_component_is_asked_for_its_version_with_all_its_arguments() {
-        let manifest = "spec: {containers: [{image: 'a:1', command: [kube-scheduler, --x=y]}]}";
-        let program = program("kube-scheduler", manifest).unwrap();
-        assert_eq!(program.command, ["kube-scheduler", "--x=y", "--version"]);
+        let manifest = "spec: {containers: [{image: 'sidecar:1', command: [sleep]},
+            {image: 'a:1', command: [kube-scheduler, --x=$(X)], args: [--z], env: [{name: Y, value: a}, {name: X, value: $(Y)b}]}]}";
+        let program = program("kube-scheduler", &container("kube-scheduler", manifest).unwrap()).unwrap();
+        assert_eq!(program.command, ["kube-scheduler", "--x=ab", "--z", "--version"]);
         assert_eq!(program.image, "a:1");
+    }
+
+    #[test]
+    fn a_variable_in_a_probe_is_refused() {
+        let found = |host| check_probes("etcd", &json!({ "livenessProbe": { "httpGet": { "host": host } } }));
+        assert_eq!(found("$(OWN)").map(|it| it.severity), Some(Severity::Error));
+        assert!(found("127.0.0.1").is_none());
     }
 
     #[test]
