@@ -181,11 +181,10 @@ impl Succession<'_> {
                 inherited.findings.push(warning(UpgradeCheck::ManifestEdits, message));
             }
             if merged.pod() != old.pod() {
-                let has_image = |all: &[Manifest]| {
-                    of(all, component).is_some_and(|it| chosen_image(it) == chosen_image(old))
-                };
-                let has_own_image =
-                    sorts && noted.is_none() && !has_image(&configured) && !has_image(&former);
+                let image = |all| of(all, component).and_then(chosen_image);
+                let is_explained = [image(&configured), image(&former)].contains(&chosen_image(old));
+                let is_set_by_patch = image(&configured) != image(&stock);
+                let has_own_image = sorts && noted.is_none() && !is_explained && !is_set_by_patch;
                 inherited.changes.push(ManifestChange {
                     old: old.clone(),
                     new: merged.clone(),
