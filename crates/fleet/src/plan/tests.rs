@@ -103,7 +103,7 @@ fn a_prepared_host_gets_what_it_lacks_of_the_bundle_before_it_becomes_a_node() {
 }
 
 #[test]
-fn an_interrupted_preparation_is_resumed_with_each_source() {
+fn an_interrupted_preparation_is_resumed_with_its_own_source_or_refused() {
     use Action::{Init, InstallPackages, Prepare};
     let planned = |source: &str, has_packages| {
         let file = ClusterFile::parse(Path::new("c"), &FILE.replace("bundle: b", source)).unwrap();
@@ -113,13 +113,16 @@ fn an_interrupted_preparation_is_resumed_with_each_source() {
             prepared: file.bundle.0.iter().map(|_| ("cp1".to_owned(), BundleChanges::default())).collect(),
             ..FleetState::default()
         };
-        plan(&file, &seen).unwrap().steps.iter().map(|step| step.action).collect::<Vec<_>>()
+        plan(&file, &seen).map(|plan| plan.steps.iter().map(|step| step.action).collect::<Vec<_>>())
     };
-    assert_eq!(planned("", false), [Prepare, Init]);
-    assert_eq!(planned("bundle: b", false), [Prepare, Init]);
-    assert_eq!(planned("packages: {}", true), [InstallPackages, Init]);
-    // Downloads must not replace the files of packages.
-    assert_eq!(planned("", true), [Init]);
+    assert_eq!(planned("", false).unwrap(), [Prepare, Init]);
+    assert_eq!(planned("bundle: b", false).unwrap(), [Prepare, Init]);
+    assert_eq!(planned("packages: {}", true).unwrap(), [InstallPackages, Init]);
+    assert_eq!(planned("bundle: b", true).unwrap(), [Init]);
+    for (source, has_packages) in [("", true), ("packages: {}", false)] {
+        let refusal = format!("{:?}", planned(source, has_packages).unwrap_err());
+        assert!(refusal.contains("`node prepare` has not finished"), "{source}: {refusal}");
+    }
 }
 
 #[test]

@@ -125,7 +125,7 @@ impl<'a> View<'a> {
                          field packages"
                     ));
                 }
-                Ok(self.creation(host, found))
+                self.creation(host, found)
             }
         }
     }
@@ -308,7 +308,7 @@ impl<'a> View<'a> {
         }
     }
 
-    fn creation(&self, host: &HostSpec, found: &HostFacts) -> Vec<Action> {
+    fn creation(&self, host: &HostSpec, found: &HostFacts) -> Result<Vec<Action>, String> {
         let becomes = match host.role {
             Role::ControlPlane if self.founder.is_some_and(|it| it.name == host.name) => Action::Init,
             Role::ControlPlane => Action::JoinControlPlane,
@@ -336,7 +336,13 @@ impl<'a> View<'a> {
             Some(lacks) if !lacks.images.is_empty() => Some(Action::AddImages),
             _ => None,
         };
-        supply.into_iter().chain([becomes]).collect()
+        // With a bundle, a host with packages may be one that an earlier run was preparing, and lack only images.
+        if resumes && supply.is_none() && self.file.bundle.0.is_empty() {
+            return Err("its `node prepare` has not finished, and used another source than the file has; repeat that command on the \
+                 host, or undo it there: kubewright node unprepare"
+                .into());
+        }
+        Ok(supply.into_iter().chain([becomes]).collect())
     }
 
     fn lacks_forwarding(&self, found: &HostFacts) -> bool {
