@@ -135,7 +135,7 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("whole-machines", whole_machines::FLAGS, whole_machines::run)
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
         .time("7 min for `short`, 90 min for `life`")
-        .takes("[short | node | life | packages | certificates | selinux | guarded | patches | limits | conformance | arm64 | dev-up]...")
+        .takes("[short | node | life | packages | certificates | selinux | permissive | guarded | patches | limits | conformance | arm64 | dev-up]...")
         .example("node --suite trixie"),
     Command::campaign("machines-check", machines_check::FLAGS, machines_check::run)
         .about("test machines do what they promise")

@@ -5,6 +5,7 @@
 use dev::components::tree_archive_name;
 
 use super::luggage::{Item, RELEASE};
+use super::sites;
 use super::stage::Stage;
 use crate::commands::test::expect;
 use crate::error::Error;
@@ -13,13 +14,6 @@ const OTHER_DISTRIBUTION: &str = "set -e
     rm /usr/bin/apt /usr/bin/apt-* /usr/bin/dpkg /usr/bin/dpkg-* /etc/debian_version
     printf 'ID=other\\nNAME=Other\\n' >/usr/lib/os-release
     ! command -v debootstrap";
-/// Starts the server, and prints its address. The server writes its CA beside the files, and ends when its input does.
-const SERVE: &str = "set -e
-    cp --recursive --symbolic-link /luggage/sites /root/sites
-    cp --remove-destination /luggage/sites/pins /root/sites/pins
-    systemd-run --quiet --unit sites sh -c 'sleep infinity | /luggage/publisher /root/sites >/root/sites/url'
-    until test -s /root/sites/url; do systemctl is-active --quiet sites; sleep 1; done
-    cat /root/sites/url";
 const KUBECTL: &str = "kubewright dev exec cp1 -- kubectl";
 /// Lists what `dev up` may create on its host.
 const TRACES: &str = "ip netns; ip --brief link | cut --delimiter ' ' --fields 1; ls /sys/fs/cgroup";
@@ -32,12 +26,8 @@ pub fn on_another_distribution(stage: &Stage<'_>) -> Result<(), Error> {
     let archive = tree_archive_name("amd64");
     expect("it names the file of the release", said.contains(&archive), &said)?;
 
-    let url = stage.step(host, "the servers are up", SERVE)?;
-    let url = url.trim();
-    let up = format!(
-        "SSL_CERT_FILE=/root/sites/ca.pem kubewright dev up --machine-tree {url}/{RELEASE}/{archive} --mirror {url} \
-         --trusted-root /root/sites/trusted_root.json --pins /root/sites/pins"
-    );
+    let url = sites::serve(stage, host)?;
+    let up = sites::with_mirror(&format!("kubewright dev up --machine-tree {url}/{RELEASE}/{archive}"), &url);
     stage.progress.tell(&stage.step(host, "dev up", &format!("{up} 2>&1"))?);
     let ready =
         format!("{KUBECTL} --namespace kube-system wait --for=condition=Ready pod --all --timeout=900s");

@@ -17,6 +17,7 @@ mod objections;
 mod packages;
 mod patches;
 mod selinux;
+mod sites;
 mod stage;
 mod swap;
 mod worker;
@@ -107,6 +108,12 @@ const SCENARIOS: &[Scenario] = &[
                 certificates and replaces its CAs",
         suites: Suites::Newest,
         run: selinux::enforced,
+    },
+    Scenario {
+        name: "permissive",
+        shows: "the advice of `node check` makes SELinux permissive, also after a reboot, and `node unprepare` takes that back",
+        suites: Suites::Newest,
+        run: selinux::permissive,
     },
     Scenario {
         name: "guarded",
