@@ -246,7 +246,7 @@ mod tests {
     #[test]
     fn a_component_is_asked_for_its_version_with_all_its_arguments() {
         let manifest = "spec: {containers: [{image: 'sidecar:1', command: [sleep]},
-            {image: 'a:1', command: [kube-scheduler, --x=$(X)], args: [--z], env: [{name: Y, value: a}, {name: X, value: $(Y)b}]}]}";
+            {image: 'a:1', command: [kube-scheduler, --x=$(X)], args: [--z], env: [{name: A, value: a}, {name: X, value: $(A)b}]}]}";
         let program = program("kube-scheduler", &container("kube-scheduler", manifest).unwrap()).unwrap();
         assert_eq!(program.command, ["kube-scheduler", "--x=ab", "--z", "--version"]);
         assert_eq!(program.image, "a:1");
