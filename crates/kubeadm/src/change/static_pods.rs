@@ -249,7 +249,10 @@ async fn save_etcd(host: &dyn Host, wanted: &StaticPods, api: &mut ApiAccess) ->
     }
     let file = wanted.backup.join(SNAPSHOT);
     let data = EtcdMemberHost::observe(host)?.map(|member| member.directory);
-    take(host, &client, &file, Form::Plain, data.as_deref()).await?;
+    // The snapshot comes from the first endpoint. The Pod of a removed node stays for about a minute, and names one too.
+    let mut endpoints = client.endpoints().to_vec();
+    endpoints.sort_by_key(|endpoint| !members.iter().any(|member| member.client_urls.contains(endpoint)));
+    take(host, &client.at(&endpoints), &file, Form::Plain, data.as_deref()).await?;
     Ok(())
 }
 
