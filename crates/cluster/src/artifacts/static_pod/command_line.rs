@@ -1,8 +1,10 @@
 //! The command line of a static Pod, as its component reads it.
 
+use std::net::SocketAddr;
+
 use serde_json::Value;
 
-use super::Component;
+use super::{API_SERVER_ENDPOINT, Component};
 
 impl Component {
     /// The JSON pointer of the container that runs the component. Its command may name the program by a path.
@@ -47,29 +49,35 @@ impl Component {
             return Vec::new();
         };
         let list = |field: &str| container[field].as_array().into_iter().flatten();
+        let variables = list("env").filter_map(|it| Some((it["name"].as_str()?, it["value"].as_str()?)));
         // etcd also takes each argument from a variable.
-        let from_variables =
-            variables(container).filter(|_| self == Self::Etcd).filter_map(|(name, value)| {
-                Some((name.strip_prefix("ETCD_")?.to_lowercase().replace('_', "-"), value.to_owned()))
-            });
+        let from_variables = variables.filter(|_| self == Self::Etcd).filter_map(|(name, value)| {
+            Some((name.strip_prefix("ETCD_")?.to_lowercase().replace('_', "-"), value.to_owned()))
+        });
         let flags = list("command").chain(list("args")).filter_map(|word| word.as_str()?.strip_prefix("--"));
         let flags = flags.map(|flag| flag.split_once('=').unwrap_or((flag, "true")));
-        let flags = flags.map(|(name, value)| (name.to_owned(), expand_variables(container, value)));
+        let flags = flags.map(|(name, value)| (name.to_owned(), expand_variables(pod, container, value)));
         from_variables.chain(flags).collect()
     }
 }
 
-/// Replaces each `$(NAME)` by the value that the container's `env` states. Other references stay as they are.
-pub fn expand_variables(container: &Value, word: &str) -> String {
+/// Replaces each `$(NAME)` by the value of that variable of the Pod's container. Unknown references stay as they are.
+///
+/// Only the kubelet knows the node's address. For an API server, the address in the Pod's annotation stands for it.
+pub fn expand_variables(pod: &Value, container: &Value, word: &str) -> String {
+    let endpoint = pod["metadata"]["annotations"][API_SERVER_ENDPOINT].as_str();
+    let address = endpoint.and_then(|it| it.parse::<SocketAddr>().ok()).map(|it| it.ip().to_string());
+    let expand = |text: String, variable: &Value| {
+        let field = variable["valueFrom"]["fieldRef"]["fieldPath"].as_str();
+        let is_address = matches!(field, Some("status.hostIP" | "status.podIP"));
+        let value = if is_address { address.as_deref() } else { variable["value"].as_str() };
+        match variable["name"].as_str().zip(value) {
+            Some((name, value)) => text.replace(&format!("$({name})"), value),
+            None => text,
+        }
+    };
     // A value may refer to the variables before it.
-    variables(container)
-        .rfold(word.to_owned(), |text, (name, value)| text.replace(&format!("$({name})"), value))
-}
-
-/// Names and values of the variables whose value the container states.
-fn variables(container: &Value) -> impl DoubleEndedIterator<Item = (&str, &str)> {
-    let all = container["env"].as_array().into_iter().flatten();
-    all.filter_map(|it| Some((it["name"].as_str()?, it["value"].as_str()?)))
+    container["env"].as_array().into_iter().flatten().rfold(word.to_owned(), expand)
 }
 
 /// Kubernetes accepts `_` for `-` in names, and etcd accepts one leading dash. `-v4` is a short flag with its value.
@@ -102,6 +110,16 @@ mod tests {
             Component::Etcd.normalize(&mut pod);
             assert_eq!(Component::Etcd.arguments_in(&pod), [("data-dir".into(), "/a_b".into())], "{pod}");
         }
+    }
+
+    #[test]
+    fn only_an_api_server_knows_the_address_of_its_node() {
+        let taken =
+            |name, field| json!({ "name": name, "valueFrom": { "fieldRef": { "fieldPath": field } } });
+        let container = json!({ "env": [taken("OWN", "status.hostIP"), taken("NODE", "spec.nodeName")] });
+        let server = json!({ "metadata": { "annotations": { API_SERVER_ENDPOINT: "[fd00::1]:6443" } } });
+        assert_eq!(expand_variables(&server, &container, "$(OWN) $(NODE)"), "fd00::1 $(NODE)");
+        assert_eq!(expand_variables(&json!({}), &container, "$(OWN)"), "$(OWN)");
     }
 
     #[test]

@@ -72,9 +72,9 @@ async fn find_refusals(
 ) -> Result<(), cri::Error> {
     let runtime = Runtime::connect(&trial.cri_socket, Limits::default()).await?;
     for (component, manifest) in &trial.manifests {
-        let Some(container) = container(component, manifest) else { continue };
-        findings.extend(check_probes(component, &container));
-        let Some(program) = program(component, &container) else { continue };
+        let Some(manifest) = parse(component, manifest) else { continue };
+        findings.extend(check_probes(component, container(&manifest)));
+        let Some(program) = program(&manifest) else { continue };
         // Some registries give images only to the kubelet, so the image may not be pulled yet.
         if !runtime.has_image(&program.image).await? {
             let message = format!("did not test whether {component} starts: its image is not there yet");
@@ -179,20 +179,26 @@ async fn read_log(host: &dyn Observe, log: &Path) -> Option<String> {
     }
 }
 
-/// The container that runs the component, with `args` moved into its command. If a wrapper starts the component, it is the first.
-fn container(name: &str, manifest: &str) -> Option<Value> {
-    let component = Component::ALL.into_iter().find(|component| component.name() == name)?;
-    let manifest = Manifest::parse(manifest, component)?;
-    let place = component.container_in(manifest.pod());
-    manifest.pod().pointer(place.as_deref().unwrap_or("/spec/containers/0")).cloned()
+/// Parses the manifest of the component with this name, which moves `args` into the command.
+fn parse(name: &str, manifest: &str) -> Option<Manifest> {
+    Manifest::parse(manifest, Component::ALL.into_iter().find(|component| component.name() == name)?)
 }
 
-/// A container's command as the kubelet would expand it, with `--version` appended.
-fn program(component: &str, container: &Value) -> Option<Program> {
+/// The container that runs the component. If a wrapper starts the component, it is the first.
+fn container(manifest: &Manifest) -> &Value {
+    match manifest.container() {
+        Value::Null => &manifest.pod()["spec"]["containers"][0],
+        container => container,
+    }
+}
+
+/// The component's command with its variables expanded, and with `--version` appended.
+fn program(manifest: &Manifest) -> Option<Program> {
+    let container = container(manifest);
     let words = container.get("command")?.as_array()?.iter().filter_map(Value::as_str);
-    let command = words.map(|word| expand_variables(container, word));
+    let command = words.map(|word| expand_variables(manifest.pod(), container, word));
     Some(Program {
-        name: component.to_owned(),
+        name: manifest.component().name().to_owned(),
         image: container.get("image")?.as_str()?.to_owned(),
         command: command.chain(["--version".to_owned()]).collect(),
         sees: Vec::new(),
@@ -247,7 +253,7 @@ mod tests {
     fn a_component_is_asked_for_its_version_with_all_its_arguments() {
         let manifest = "spec: {containers: [{image: 'sidecar:1', command: [sleep]},
             {image: 'a:1', command: [kube-scheduler, --x=$(X)], args: [--z], env: [{name: A, value: a}, {name: X, value: $(A)b}]}]}";
-        let program = program("kube-scheduler", &container("kube-scheduler", manifest).unwrap()).unwrap();
+        let program = program(&parse("kube-scheduler", manifest).unwrap()).unwrap();
         assert_eq!(program.command, ["kube-scheduler", "--x=ab", "--z", "--version"]);
         assert_eq!(program.image, "a:1");
     }
