@@ -54,18 +54,23 @@ impl Component {
         let from_variables = variables.filter(|_| self == Self::Etcd).filter_map(|(name, value)| {
             Some((name.strip_prefix("ETCD_")?.to_lowercase().replace('_', "-"), value.to_owned()))
         });
-        let flags = list("command").chain(list("args")).filter_map(|word| word.as_str()?.strip_prefix("--"));
-        let flags = flags.map(|flag| flag.split_once('=').unwrap_or((flag, "true")));
-        let flags = flags.map(|(name, value)| (name.to_owned(), expand_variables(pod, container, value)));
+        let words = list("command").chain(list("args")).filter_map(Value::as_str);
+        let flags = words.map(|word| expand_variables(pod, container, word)).filter_map(|word| {
+            let flag = word.strip_prefix("--")?;
+            let (name, value) = flag.split_once('=').unwrap_or((flag, "true"));
+            Some((name.to_owned(), value.to_owned()))
+        });
         from_variables.chain(flags).collect()
     }
 }
 
 /// Replaces each `$(NAME)` by the value of that variable of the Pod's container. Unknown references stay as they are.
 ///
-/// Only the kubelet knows the node's address. For an API server, the address in the Pod's annotation stands for it.
+/// Only the kubelet knows the node's address. In `--advertise-address`, the address in the API server's annotation stands for it,
+/// because the server answers there too. That would not hold for `--bind-address`.
 pub fn expand_variables(pod: &Value, container: &Value, word: &str) -> String {
     let endpoint = pod["metadata"]["annotations"][API_SERVER_ENDPOINT].as_str();
+    let endpoint = endpoint.filter(|_| word.starts_with("--advertise-address="));
     let address = endpoint.and_then(|it| it.parse::<SocketAddr>().ok()).map(|it| it.ip().to_string());
     let expand = |text: String, variable: &Value| {
         let field = variable["valueFrom"]["fieldRef"]["fieldPath"].as_str();
@@ -113,13 +118,17 @@ mod tests {
     }
 
     #[test]
-    fn only_an_api_server_knows_the_address_of_its_node() {
+    fn only_the_advertised_address_is_taken_from_the_annotation() {
         let taken =
             |name, field| json!({ "name": name, "valueFrom": { "fieldRef": { "fieldPath": field } } });
         let container = json!({ "env": [taken("OWN", "status.hostIP"), taken("NODE", "spec.nodeName")] });
         let server = json!({ "metadata": { "annotations": { API_SERVER_ENDPOINT: "[fd00::1]:6443" } } });
-        assert_eq!(expand_variables(&server, &container, "$(OWN) $(NODE)"), "fd00::1 $(NODE)");
-        assert_eq!(expand_variables(&json!({}), &container, "$(OWN)"), "$(OWN)");
+        let expand = |pod, word| expand_variables(pod, &container, word);
+        assert_eq!(expand(&server, "--advertise-address=$(OWN)"), "--advertise-address=fd00::1");
+        for word in ["--advertise-address=$(NODE)", "--bind-address=$(OWN)"] {
+            assert_eq!(expand(&server, word), word);
+        }
+        assert_eq!(expand(&Value::Null, "--advertise-address=$(OWN)"), "--advertise-address=$(OWN)");
     }
 
     #[test]

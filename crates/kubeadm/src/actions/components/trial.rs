@@ -16,7 +16,6 @@ use crate::actions::error::ChangeError;
 use crate::context::finding::{Finding, Severity};
 use crate::observed::evidence::{said, telling};
 use crate::observed::kubelet_settings::KubeletSettings;
-use crate::observed::manifest::Manifest;
 use crate::preflight::upgrade_check::UpgradeCheck;
 use crate::preflight::{IgnoredChecks, Report};
 use crate::{Event, Reporter};
@@ -72,9 +71,9 @@ async fn find_refusals(
 ) -> Result<(), cri::Error> {
     let runtime = Runtime::connect(&trial.cri_socket, Limits::default()).await?;
     for (component, manifest) in &trial.manifests {
-        let Some(manifest) = parse(component, manifest) else { continue };
-        findings.extend(check_probes(component, container(&manifest)));
-        let Some(program) = program(&manifest) else { continue };
+        let Ok(pod) = yaml::parse(manifest).map(|document| document.root.to_json()) else { continue };
+        findings.extend(check_probes(component, own_container(component, &pod).unwrap_or(&Value::Null)));
+        let Some(program) = program(component, &pod) else { continue };
         // Some registries give images only to the kubelet, so the image may not be pulled yet.
         if !runtime.has_image(&program.image).await? {
             let message = format!("did not test whether {component} starts: its image is not there yet");
@@ -179,26 +178,22 @@ async fn read_log(host: &dyn Observe, log: &Path) -> Option<String> {
     }
 }
 
-/// Parses the manifest of the component with this name, which moves `args` into the command.
-fn parse(name: &str, manifest: &str) -> Option<Manifest> {
-    Manifest::parse(manifest, Component::ALL.into_iter().find(|component| component.name() == name)?)
+/// The container that runs the component with this name. There is none if a wrapper starts it.
+fn own_container<'a>(name: &str, pod: &'a Value) -> Option<&'a Value> {
+    let component = Component::ALL.into_iter().find(|component| component.name() == name)?;
+    pod.pointer(&component.container_in(pod)?)
 }
 
-/// The container that runs the component. If a wrapper starts the component, it is the first.
-fn container(manifest: &Manifest) -> &Value {
-    match manifest.container() {
-        Value::Null => &manifest.pod()["spec"]["containers"][0],
-        container => container,
-    }
-}
-
-/// The component's command with its variables expanded, and with `--version` appended.
-fn program(manifest: &Manifest) -> Option<Program> {
-    let container = container(manifest);
-    let words = container.get("command")?.as_array()?.iter().filter_map(Value::as_str);
-    let command = words.map(|word| expand_variables(manifest.pod(), container, word));
+/// The component's words as they are spelled, with variables expanded and `--version` appended.
+fn program(component: &str, pod: &Value) -> Option<Program> {
+    let own = own_container(component, pod);
+    let container = own.or_else(|| pod.pointer("/spec/containers/0"))?;
+    // The `args` of a wrapper may be a script, which would start the component for good.
+    let arguments = own.and_then(|it| it["args"].as_array()).into_iter().flatten();
+    let words = container.get("command")?.as_array()?.iter().chain(arguments).filter_map(Value::as_str);
+    let command = words.map(|word| expand_variables(pod, container, word));
     Some(Program {
-        name: manifest.component().name().to_owned(),
+        name: component.to_owned(),
         image: container.get("image")?.as_str()?.to_owned(),
         command: command.chain(["--version".to_owned()]).collect(),
         sees: Vec::new(),
@@ -252,9 +247,9 @@ mod tests {
     #[test]
     fn a_component_is_asked_for_its_version_with_all_its_arguments() {
         let manifest = "spec: {containers: [{image: 'sidecar:1', command: [sleep]},
-            {image: 'a:1', command: [kube-scheduler, --x=$(X)], args: [--z], env: [{name: A, value: a}, {name: X, value: $(A)b}]}]}";
-        let program = program(&parse("kube-scheduler", manifest).unwrap()).unwrap();
-        assert_eq!(program.command, ["kube-scheduler", "--x=ab", "--z", "--version"]);
+            {image: 'a:1', command: [kube-scheduler, --x=$(X)], args: [-z_z], env: [{name: A, value: a}, {name: X, value: $(A)b}]}]}";
+        let program = program("kube-scheduler", &yaml::parse(manifest).unwrap().root.to_json()).unwrap();
+        assert_eq!(program.command, ["kube-scheduler", "--x=ab", "-z_z", "--version"]);
         assert_eq!(program.image, "a:1");
     }
 
