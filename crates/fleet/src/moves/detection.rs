@@ -76,13 +76,7 @@ pub(super) fn relocations(
     let notes = || nodes.iter().filter_map(|(_, facts)| facts.moving.as_ref());
     let open_runs: BTreeSet<&str> =
         notes().filter(|(_, stage)| *stage != Stage::Moved).map(|(own, _)| own.run.as_str()).collect();
-    // These end by themselves, because their former addresses may be those of other nodes by now.
-    let ending = |(host, facts): &Node<'_>| {
-        let (own, _) = facts.moving.as_ref().filter(|(own, _)| !open_runs.contains(own.run.as_str()))?;
-        (!own.keeps_former_address(&facts.addresses.of_host) && facts.addresses.lost().next().is_none())
-            .then(|| (host.name.clone(), own.clone()))
-    };
-    let ending: BTreeMap<String, Relocation> = nodes.iter().filter_map(ending).collect();
+    let ending = ending_relocations(&nodes, &open_runs);
     let is_calm = nodes
         .iter()
         .all(|(_, facts)| is_undisturbed(facts) || (wanted.is_empty() && !facts.is_control_plane));
@@ -139,6 +133,23 @@ pub(super) fn relocations(
         Some((host.name.clone(), relocation))
     };
     Ok(nodes.iter().filter_map(relocation).collect())
+}
+
+/// The moves that only have to end. They do so by themselves, because their former addresses may be those of other nodes by now.
+fn ending_relocations(nodes: &[Node<'_>], open_runs: &BTreeSet<&str>) -> BTreeMap<String, Relocation> {
+    let moved = nodes.iter().filter_map(|(host, facts)| {
+        let (own, _) = facts.moving.as_ref().filter(|(own, _)| !open_runs.contains(own.run.as_str()))?;
+        facts.addresses.lost().next().is_none().then_some((host, facts, own))
+    });
+    let (mut ending, keeping): (Vec<_>, Vec<_>) =
+        moved.partition(|(_, facts, own)| !own.keeps_former_address(&facts.addresses.of_host));
+    // A worker need not wait until its former address is gone, and only a control-plane node can trust its new one.
+    let runs: BTreeSet<&String> =
+        ending.iter().filter(|(_, facts, _)| facts.is_control_plane).map(|(_, _, own)| &own.run).collect();
+    ending.extend(
+        keeping.into_iter().filter(|(_, facts, own)| !facts.is_control_plane && runs.contains(&own.run)),
+    );
+    ending.into_iter().map(|(host, _, own)| (host.name.clone(), own.clone())).collect()
 }
 
 /// The virtual address or the load balancer through which the nodes reach their API servers.
@@ -302,6 +313,24 @@ mod tests {
         };
         hosts.get_mut("cp2").unwrap().0.moving = Some((forgotten.clone(), Stage::Moved));
         assert_eq!(told("internalAddress: 10.0.0.9", &hosts), Ok([("cp2".into(), forgotten)].into()));
+    }
+
+    #[test]
+    fn a_worker_that_has_both_addresses_ends_with_the_control_plane() {
+        let ending = |is_control_plane, run: &str| {
+            let mut hosts: BTreeMap<String, Dated> = [node("cp1", 1, &[1]), node("cp2", 9, &[2, 9])].into();
+            let moves = AddressMoves::between("10.0.0.2", "10.0.0.9");
+            let following = Relocation { run: "killed".into(), moves: moves.clone(), address: None };
+            hosts.get_mut("cp1").unwrap().0.moving = Some((following, Stage::Moved));
+            let (moved, _) = hosts.get_mut("cp2").unwrap();
+            moved.moving =
+                Some((Relocation { run: run.into(), moves, address: Some(address(9)) }, Stage::Moved));
+            moved.is_control_plane = is_control_plane;
+            Vec::from_iter(told("state: present", &hosts).unwrap().into_keys())
+        };
+        assert_eq!(ending(false, "killed"), ["cp1", "cp2"]);
+        assert_eq!(ending(false, "another"), ["cp1"]);
+        assert_eq!(ending(true, "killed"), ["cp1"]);
     }
 
     #[test]
