@@ -7,7 +7,6 @@ use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::Deadline;
 
-use crate::Context;
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::leadership;
 use crate::actions::etcd::member_host::EtcdMemberHost;
@@ -17,6 +16,7 @@ use crate::observed::etcd::status::survey;
 use crate::observed::etcd::{access, events, members};
 use crate::observed::{control_plane_nodes, this_node};
 use crate::situation::{Permit, Stops, administrator, responding_server};
+use crate::{Context, Event};
 
 /// How long it may take to list the API servers through which the turn is renewed.
 const LIST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -197,18 +197,25 @@ async fn take_turn(context: Context<'_>) -> Result<Option<Turn>, ChangeError> {
         return Ok(None);
     };
     let Some(client) = responding_server(host).await else { return Ok(None) };
+    let listed = control_plane_nodes::list(&client.until(Deadline::after(LIST_TIMEOUT))).await;
+    let servers = match &listed {
+        Ok(nodes) => nodes.iter().map(|node| Some(local_url(&node.server))).collect(),
+        // The control-plane endpoint may lead to the others.
+        Err(_) => vec![None],
+    };
     let mut others = Vec::new();
-    for node in
-        control_plane_nodes::list(&client.until(Deadline::after(LIST_TIMEOUT))).await.unwrap_or_default()
-    {
-        others.extend(
-            administrator(host, Some(&local_url(&node.server)))
-                .await
-                .filter(|it| it.server() != client.server()),
-        );
+    for server in servers {
+        others
+            .extend(administrator(host, server.as_deref()).await.filter(|it| it.server() != client.server()));
     }
     let tell = |other: &str| context.tell(Notice::WaitingForOtherEtcdMember(other.to_owned()).into());
     let turn = Turn::take((&client, &others), &own, Purpose::Stop, tell).await;
+    if let (Ok(Some(_)), Err(error)) = (&turn, listed) {
+        context.tell(Event::warning(format!(
+            "the other API servers cannot be listed; unless the control-plane endpoint leads to them, another node may restart \
+             while this one is down: {error}"
+        )));
+    }
     turn.map_err(ChangeError::api("other control-plane nodes keep joining or restarting"))
 }
 
