@@ -7,6 +7,7 @@ mod kubectl;
 mod messages;
 mod outside;
 mod planned_stops;
+mod proxy_versions;
 mod size;
 mod this_node;
 mod verdict;

@@ -17,6 +17,7 @@ mod nodes;
 mod pace;
 mod planned_stops;
 mod plugins;
+mod proxy_versions;
 mod runtime;
 mod services;
 mod size;
@@ -50,6 +51,7 @@ pub(super) const LINUX: &Rules = &[
     nodes::RULES,
     windows::RULES,
     network::RULES,
+    proxy_versions::RULES,
     plugins::RULES,
     dns::RULES,
     cluster::RULES,

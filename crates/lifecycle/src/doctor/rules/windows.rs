@@ -2,7 +2,6 @@
 //!
 //! A fault of a Windows node belongs to [`Part::Node`], so that it explains nothing that the Linux nodes suffer from.
 
-use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::addons::windows::{KUBE_PROXY_WINDOWS, VXLAN_NETWORK, VXLAN_PORT};
 use host::Code;
 use jiff::{SignedDuration, Timestamp};
@@ -10,7 +9,8 @@ use kubeadm::network::{Kubelet, other_transport};
 use serde_json::Value;
 
 use super::Rule;
-use super::nodes::{SKEW, nodes};
+use super::nodes::nodes;
+use super::proxy_versions::version_fault;
 use crate::doctor::advice::{Step, StepPlace};
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
@@ -126,23 +126,11 @@ fn with_trouble(fault: Fault, addon: &WindowsAddon, pod: &SystemPod) -> Option<F
 
 fn proxy_version(look: &Look<'_>) -> Vec<Fault> {
     let fault = || {
-        let (image, cluster) =
-            (&objects(look)?.proxy.as_ref()?.image, &look.status.cluster.as_ref().ok()?.version);
-        let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
-        // Both may have a suffix, as in `v1.37.2-calico-hostprocess`.
-        let [own, wanted] = [tag, cluster.as_str()].map(|text| text.split(['-', '+']).next().unwrap_or(text));
-        let minor = |text: &str| text.parse::<KubernetesVersion>().ok().map(|version| version.minor);
-        let (proxy, server) = minor(own).zip(minor(wanted)).filter(|_| own != wanted)?;
-        let (code, is) = (
-            Code("doctor.windows-proxy-version"),
-            format!("{KUBE_PROXY_WINDOWS} is {own}, the API server {wanted}"),
-        );
-        let fault = if proxy > server || proxy + SKEW < server {
-            Fault::cause(Part::Administration, code, format!("{is}: Kubernetes does not support that"))
-        } else {
-            Fault::note(Part::Proxy, code, is)
-        };
-        Some(fault.seen(format!("its image is {image}")).advise(apply()))
+        let image = &objects(look)?.proxy.as_ref()?.image;
+        Some(
+            version_fault(look, Code("doctor.windows-proxy-version"), KUBE_PROXY_WINDOWS, image)?
+                .advise(apply()),
+        )
     };
     fault().into_iter().collect()
 }
