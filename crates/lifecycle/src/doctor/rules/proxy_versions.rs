@@ -13,7 +13,7 @@ use crate::doctor::part::Part;
 
 pub(super) const RULES: &[Rule] = &[linux_proxy];
 
-/// kube-proxy and CoreDNS stay old if the last control-plane node was removed instead of upgraded.
+/// kube-proxy and CoreDNS stay old if the last control-plane node was removed instead of upgraded. A restore can make them old again.
 fn linux_proxy(look: &Look<'_>) -> Vec<Fault> {
     const NAME: &str = "kube-proxy";
     let fault = || {
@@ -21,12 +21,18 @@ fn linux_proxy(look: &Look<'_>) -> Vec<Fault> {
         let proxy = daemon_sets.find(|object| object["metadata"]["name"] == NAME)?;
         let mut containers = proxy.pointer("/spec/template/spec/containers")?.as_array()?.iter();
         let image = containers.find(|container| container["name"] == NAME)?["image"].as_str()?;
-        let finish = Step::decision("if an upgrade has not reached all control-plane nodes, finish it");
-        let addons =
-            Step::alternative("or, unless you have chosen this image, upgrade kube-proxy and CoreDNS")
+        let advice = [
+            Step::decision("if an upgrade has not reached all control-plane nodes, finish it"),
+            Step::alternative(
+                "or, if you have restored a backup from before an upgrade, see what is left to do",
+            )
+            .running("kubewright etcd reconcile")
+            .on(StepPlace::ControlPlane),
+            Step::alternative("or else, unless you have chosen this image, upgrade kube-proxy and CoreDNS")
                 .running("kubewright upgrade node phase addon all")
-                .on(StepPlace::ControlPlane);
-        Some(version_fault(look, Code("doctor.proxy-version"), NAME, image)?.advise_all([finish, addons]))
+                .on(StepPlace::ControlPlane),
+        ];
+        Some(version_fault(look, Code("doctor.proxy-version"), NAME, image)?.advise_all(advice))
     };
     fault().into_iter().collect()
 }
