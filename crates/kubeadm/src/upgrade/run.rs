@@ -37,7 +37,7 @@ use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, PHASES, Plan
 use crate::observed::kubelet_service::KubeletService;
 use crate::observed::{self_hosted, this_node};
 use crate::plan::overlay::Overlay;
-use crate::plan::{Plan, RunError, record_failure, run as carry_out};
+use crate::plan::{Interpreter, Plan, RunError, record_failure, run as carry_out};
 use crate::situation::{Operation, records};
 use crate::{Context, Difference};
 
@@ -313,6 +313,8 @@ impl<'a> Upgrade<'a> {
         carry_out(executor, &plan, record).await?;
         let decided = self.put_off_addons(&mut rest, &executor.api).await;
         if let Err(RunError::Step { step, source, .. }) = &decided {
+            // The error names the step of the first addon, so the events must show that it has started.
+            rest.steps.iter().filter(|it| it.id == *step).for_each(|it| executor.enter(it));
             record_failure(record, step, source)?;
         }
         decided?;
