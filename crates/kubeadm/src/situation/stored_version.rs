@@ -2,11 +2,9 @@
 
 use cluster::api::endpoint::local_url;
 use cluster::api::version::KubernetesVersion;
-use cluster::artifacts::node::CONTROL_PLANE_LABEL;
-use cluster::kube::{ApiError, Client, ObjectPath};
+use cluster::kube::{ApiError, Client};
 use futures_util::future::join_all;
 use host::Observe;
-use serde_json::Value;
 
 use super::administrator;
 use crate::observed::control_plane_nodes::{self, ControlPlaneNode};
@@ -79,13 +77,9 @@ impl StoredVersion {
         let answered = nodes.iter().zip(&versions).filter(|(_, version)| version.is_some());
         let known: Vec<&str> = answered.map(|(node, _)| node.name.as_str()).chain([this_node]).collect();
         // A mirror Pod can be missing, and it outlives its Node by a minute.
-        let silent = |node: Value| {
-            let name = node["metadata"]["name"].as_str()?;
-            (!known.contains(&name)).then(|| name.to_owned())
-        };
-        let all = ObjectPath::collection("v1", "Node", "")?;
-        let silent =
-            client.summarize(&all, Some(&format!("labelSelector={CONTROL_PLANE_LABEL}")), silent).await?;
+        let labelled = control_plane_nodes::labelled(client).await?;
+        let silent: Vec<String> =
+            labelled.into_keys().filter(|name| !known.contains(&name.as_str())).collect();
         Ok(if silent.is_empty() { Self::Stale } else { Self::Unconfirmed(silent) })
     }
 }

@@ -1,22 +1,17 @@
 //! The API servers of a cluster, and which file each has loaded.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use cluster::api::endpoint::local_url;
-use cluster::api::ip::parse_ip;
 use cluster::artifacts::etcd_overrides::READYZ;
-use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
-use kubeadm::observed::control_plane_nodes;
+use cluster::kube::{ApiError, Client, Deadline, Poll};
 use kubeadm::observed::encryption::loaded_file;
 use kubeadm::observed::metrics::{label, samples};
-use kubeadm::observed::node_object::is_control_plane;
-use serde_json::Value;
 
 use super::EncryptionError;
 use super::site::Site;
-use crate::endpoint::api_servers;
+use crate::endpoint::{is_without_node, locate};
 
 /// How long the Service can list a server that was killed: its lease of 15 s, a round of the others, and a margin.
 const LISTED_AFTER_STOP: Duration = Duration::from_secs(35);
@@ -52,7 +47,9 @@ impl Server {
 
 /// Queries all API servers. Those that are down are included, because they would restart with the file that they have.
 pub(super) async fn survey(site: &Site<'_>) -> Result<Vec<Server>, EncryptionError> {
-    let mut urls = site.ask(async || locate(&site.client).await).await?;
+    let located = site.ask(async || locate(&site.client).await).await?;
+    let mut urls: BTreeMap<_, _> =
+        located.into_iter().map(|(name, server)| (name, server.as_ref().map(local_url))).collect();
     urls.insert(site.node.clone(), Some(site.client.server().to_owned()));
     let mut servers = Vec::new();
     for (name, url) in urls {
@@ -72,36 +69,11 @@ pub(super) async fn survey_remaining(site: &Site<'_>) -> Result<Vec<Server>, Enc
     let (deadline, mut poll) = (Deadline::after(LISTED_AFTER_STOP), Poll::patient());
     loop {
         let servers = survey(site).await?;
-        let is_leaving =
-            |server: &Server| server.report.is_err() && server.name.parse::<SocketAddr>().is_ok();
+        let is_leaving = |server: &Server| server.report.is_err() && is_without_node(&server.name);
         if !servers.iter().any(is_leaving) || !poll.pause(deadline).await {
             return Ok(servers);
         }
     }
-}
-
-/// Returns the URL of each API server. Several lists are combined, because a mirror Pod is missing during a restart,
-/// and an endpoint address while the server is down.
-async fn locate(client: &Client) -> Result<BTreeMap<String, Option<String>>, ApiError> {
-    let summary =
-        |node: Value| Some((node["metadata"]["name"].as_str()?.to_owned(), is_control_plane(&node)));
-    let nodes = client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, summary).await?;
-    let labelled = nodes.iter().filter(|(_, is_control_plane)| *is_control_plane);
-    let mut urls: BTreeMap<String, Option<String>> = labelled.map(|(name, _)| (name.clone(), None)).collect();
-    let mut addresses: Vec<SocketAddr> = match api_servers(client).await {
-        // With `--endpoint-reconciler-type=none`, API servers publish no addresses.
-        Err(e) if e.is_not_found() => Vec::new(),
-        addresses => addresses?,
-    };
-    for pod in control_plane_nodes::list(client).await? {
-        // Pods of a node that was removed stay for a while.
-        if nodes.iter().any(|(name, _)| *name == pod.name) {
-            addresses.retain(|address| Some(address.ip()) != parse_ip(&pod.server.advertise_address));
-            urls.insert(pod.name, Some(local_url(&pod.server)));
-        }
-    }
-    urls.extend(addresses.iter().map(|address| (address.to_string(), Some(format!("https://{address}")))));
-    Ok(urls)
 }
 
 /// Asks one API server.
@@ -127,10 +99,6 @@ fn parse(metrics: &str) -> Report {
 
 #[cfg(test)]
 mod tests {
-    use cluster::artifacts::node::CONTROL_PLANE_LABEL;
-    use kubeadm::testbed::api::Api;
-    use serde_json::json;
-
     use kubeadm::observed::encryption::FILE_METRIC;
 
     use super::*;
@@ -146,33 +114,5 @@ mod tests {
         let kms_keys = BTreeMap::from([("p".to_owned(), "new".to_owned())]);
         assert_eq!(parse(&metrics), Report { file: Some("sha256:2".into()), kms_keys, is_ready: false });
         assert_eq!(parse(""), Report::default());
-    }
-
-    #[test]
-    fn an_api_server_counts_if_any_list_has_it() {
-        let api = Api::start(|request| {
-            let node =
-                |name: &str| json!({ "metadata": { "name": name, "labels": { CONTROL_PLANE_LABEL: "" } } });
-            let pod = |node: &str, address: &str| {
-                let annotations = json!({ cluster::artifacts::static_pod::API_SERVER_ENDPOINT: address });
-                json!({ "metadata": { "annotations": annotations }, "spec": { "nodeName": node } })
-            };
-            let answer = if request.contains("/nodes") {
-                json!({ "items": [node("cp1"), node("restarting"), { "metadata": { "name": "w1" } }] })
-            } else if request.contains("pods?") {
-                json!({ "items": [pod("cp1", "10.0.0.1:6443"), pod("removed", "10.0.0.2:6443")] })
-            } else {
-                json!({ "subsets": [{ "addresses": [{ "ip": "10.0.0.1" }, { "ip": "10.0.0.3" }] }] })
-            };
-            (200, answer)
-        });
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let found = runtime.block_on(async {
-            let client = Client::from_kubeconfig(&api.kubeconfig(""), &Default::default()).await.unwrap();
-            locate(&client).await.unwrap()
-        });
-        let found: Vec<_> = found.iter().map(|(name, url)| (name.as_str(), url.as_deref())).collect();
-        let (first, joining) = (Some("https://10.0.0.1:6443"), Some("https://10.0.0.3:6443"));
-        assert_eq!(found, [("10.0.0.3:6443", joining), ("cp1", first), ("restarting", None)]);
     }
 }

@@ -10,13 +10,12 @@ use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_KUBECONFIG};
 use cluster::kube::{ApiError, Client, Connection};
 use cluster::ports::API_SERVER_PORT;
 use kubeadm::Context;
-use kubeadm::observed::control_plane_nodes::{self, ControlPlaneNode};
 use kubeadm::observed::this_node::{self, api_server_endpoint};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::endpoint_host::read;
-use super::servers::answers;
+use super::servers::{ApiServers, ServerFault, answers, locate, try_each};
 use super::{EndpointError, reaches};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,7 +27,7 @@ pub struct EndpointCheck {
     pub address: String,
     pub state: EndpointState,
     /// On a control-plane node: each control-plane node, and why its API server does not serve the endpoint's name.
-    pub backends: Vec<(String, Option<ApiError>)>,
+    pub backends: Vec<(String, Option<ServerFault>)>,
 }
 
 /// What a connection to the endpoint meets.
@@ -81,25 +80,22 @@ pub async fn check(context: Context<'_>, address: Option<&str>) -> Result<Endpoi
             listed = api_servers(&kubeconfig, &url).await?;
         }
         // If no API server can list the others, only this node's is known.
-        let own = [ControlPlaneNode { name: this_node::name(context).await, server: local }];
-        for node in listed.as_deref().unwrap_or(&own) {
-            let fault = answers(&kubeconfig, &local_url(&node.server), &host).await?.err();
-            backends.push((node.name.clone(), fault));
-        }
+        let own = ApiServers::from([(this_node::name(context).await, Some(local))]);
+        backends = try_each(&kubeconfig, listed.as_ref().unwrap_or(&own), &host).await?;
         unlisted = listed.err();
     }
     EndpointCheck { address, state, backends }.unless_incomplete(unlisted)
 }
 
-/// The control-plane nodes, or why the API server at `url` does not list them.
+/// The API servers, or why the one at `url` does not list them.
 async fn api_servers(
     kubeconfig: &Kubeconfig,
     url: &str,
-) -> Result<Result<Vec<ControlPlaneNode>, ApiError>, EndpointError> {
+) -> Result<Result<ApiServers, ApiError>, EndpointError> {
     let connection =
         Connection { server: Some(url), request_timeout: CONNECT_TIMEOUT, ..Connection::default() };
     let client = Client::from_kubeconfig(&kubeconfig.render(), &connection).await?;
-    Ok(control_plane_nodes::list(&client).await)
+    Ok(locate(&client).await)
 }
 
 async fn connect(address: &str) -> EndpointState {
@@ -148,6 +144,6 @@ mod tests {
         };
         assert!(with(None).unless_incomplete(None).unwrap().has_passed());
         assert!(matches!(with(None).unless_incomplete(Some(failure())), Err(EndpointError::Api { .. })));
-        assert!(!with(Some(failure())).unless_incomplete(Some(failure())).unwrap().has_passed());
+        assert!(!with(Some(ServerFault::NotFound)).unless_incomplete(Some(failure())).unwrap().has_passed());
     }
 }

@@ -28,5 +28,6 @@ pub(crate) use moved::{CONFIG_MAPS, follow_moves, note_moved_endpoint};
 pub use outside::kubeconfig_for_others;
 pub(crate) use reached::reaches;
 pub(crate) use restored::reconcile;
-pub(crate) use servers::list as api_servers;
+pub use servers::ServerFault;
+pub(crate) use servers::{is_without_node, list as api_servers, locate};
 pub use set::{Settled, set};

@@ -6,7 +6,7 @@
 //! interruption.
 
 use cluster::api::endpoint::loopback_port;
-use cluster::api::endpoint::{control_plane_url, local_url, parse_host_port};
+use cluster::api::endpoint::{control_plane_url, parse_host_port};
 use cluster::api::internal::ApiEndpoint;
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use cluster::kube::{ApiError, Client, Connection, ObjectPath};
@@ -15,14 +15,14 @@ use kubeadm::Context;
 use kubeadm::Event;
 use kubeadm::config::load;
 use kubeadm::config::stored_config::StoredMaps;
-use kubeadm::observed::{control_plane_nodes, self_hosted, this_node};
+use kubeadm::observed::{self_hosted, this_node};
 use kubeadm::situation::{Operation, Permit};
 use serde_json::{Value, json};
 
 use super::endpoint_host::{EndpointHost, read};
 use super::followers;
 use super::others::{is_local_balancer, naming};
-use super::servers::{answers, host_port};
+use super::servers::{ServerFault, answers, host_port, locate, try_each};
 use super::{EndpointError, certificate, kubeconfigs, published};
 
 /// The result of `endpoint set`.
@@ -41,6 +41,8 @@ pub enum Settled {
         others: Vec<String>,
         /// Those of `others` whose API servers are unreachable.
         silent: Vec<String>,
+        /// Those of `others` on which no API server is known.
+        without_server: Vec<String>,
     },
     /// This worker node now uses the URL.
     Followed { url: String },
@@ -75,28 +77,29 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
     certificate::add(&site, &host).await?;
     let failed = |source| EndpointError::Api { context: "cannot list the nodes and API servers", source };
     let mut others = node_names(&site.client).await.map_err(failed)?;
-    let mut control_plane = control_plane_nodes::list(&site.client).await.map_err(failed)?;
-    // The Pods of a removed node linger for a while.
-    control_plane.retain(|node| others.contains(&node.name));
-    let (mut behind, mut silent) = (Vec::new(), Vec::new());
-    for node in &control_plane {
-        if let Err(e) = answers(&site.kubeconfig, &local_url(&node.server), &host).await? {
-            behind.push(node.name.clone());
-            silent.extend(matches!(e, ApiError::Unreachable { .. }).then(|| node.name.clone()));
+    let servers = locate(&site.client).await.map_err(failed)?;
+    let (mut serving, mut behind, mut silent, mut without_server) =
+        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for (name, fault) in try_each(&site.kubeconfig, &servers, &host).await? {
+        match &fault {
+            None => serving.extend(servers.get(&name).into_iter().flatten()),
+            Some(ServerFault::NotFound) => without_server.push(name.clone()),
+            Some(ServerFault::Failed(ApiError::Unreachable { .. })) => silent.push(name.clone()),
+            Some(ServerFault::Failed(_)) => {}
         }
+        behind.extend(fault.map(|_| name));
     }
     if !behind.is_empty() {
-        return Ok(Settled::Awaited { url, others: behind, silent });
+        return Ok(Settled::Awaited { url, others: behind, silent, without_server });
     }
     if let Err(source) = answers(&site.kubeconfig, &url, &host).await? {
-        let servers = control_plane.iter().map(|node| host_port(&node.server)).collect();
+        let servers = serving.into_iter().map(host_port).collect();
         return Err(EndpointError::Astray { url, servers, source, keeps: "the cluster keeps" });
     }
     // Keep the old name only if it was shared. A node's own address is in that node's certificate anyway, and
     // leads to no other.
-    let is_shared = |former: &String| {
-        *former != host && control_plane.iter().all(|node| node.server.advertise_address != *former)
-    };
+    let is_shared =
+        |former: &String| *former != host && serving.iter().all(|server| server.advertise_address != *former);
     let former = parse_host_port(&former).ok().map(|(host, _)| host);
     if let Some(former) = former.as_ref().filter(|it| **it != host) {
         for object in naming(&site.client, former).await.map_err(failed)? {

@@ -9,6 +9,7 @@ use host::{Code, Explain, HostError, ShellWord};
 use kubeadm::actions::error::ChangeError;
 use kubeadm::config::load::LoadError;
 use kubeadm::config::stored_config::StoredError;
+use kubeadm::observed::control_plane_nodes::advice_without_server;
 use thiserror::Error;
 
 /// Why CSRs could not be listed or approved.
@@ -46,6 +47,11 @@ pub enum ServingError {
         "the API server on {node} verifies the certificates of kubelets, so `kubectl logs` would fail with self-signed ones"
     )]
     Verified { node: String },
+    /// The arguments of an API server cannot be read.
+    #[error(
+        "it is not known whether the API server on {node} verifies the certificates of kubelets, because it has no Pod"
+    )]
+    NoServerPod { node: String },
     #[error("there is no certificate signing request {name:?} of a kubelet for a serving certificate")]
     Absent { name: String },
     /// The API server rejected these approvals. The other CSRs were processed.
@@ -84,7 +90,7 @@ impl Explain for ServingError {
             Self::NoKubeconfig { .. } => Code("certs.kubeconfig"),
             Self::Subject(_) => Code("endpoint.address"),
             Self::OwnCertificate { .. } => Code("certs.own-serving"),
-            Self::Verified { .. } => Code("certs.serving-verified"),
+            Self::Verified { .. } | Self::NoServerPod { .. } => Code("certs.serving-verified"),
             Self::Absent { .. } => Code("certs.no-request"),
             Self::Unfit { .. } => Code("certs.forged-request"),
             Self::Config { .. } => Code("change.bad-file"),
@@ -113,6 +119,7 @@ impl Explain for ServingError {
                     .into(),
             ),
             Self::Verified { .. } => Some("first remove --kubelet-certificate-authority from all API servers".into()),
+            Self::NoServerPod { node } => Some(advice_without_server(node)),
             Self::Absent { .. } => Some("list the requests: kubeadm certs kubelet-serving list".into()),
             Self::Unfit { holder: Some(holder), .. } => Some(format!(
                 "find out which machine has the address; if it is not node {holder}, switch that one off, and free the address: \
@@ -136,7 +143,7 @@ impl Explain for ServingError {
         match self {
             Self::Absent { .. } | Self::Config { .. } | Self::OwnCertificate { .. } => ExitStatus::Validation,
             Self::Unfit { .. } => ExitStatus::Trust,
-            Self::Verified { .. } => ExitStatus::Unsafe,
+            Self::Verified { .. } | Self::NoServerPod { .. } => ExitStatus::Unsafe,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
     }

@@ -128,16 +128,18 @@ pub async fn switch(context: Context<'_>, request: &SwitchRequest) -> Result<Vec
     }
 }
 
-/// Refuses while an API server verifies the kubelets' certificates: it would lose its access to logs and commands.
+/// Refuses while an API server verifies the kubelets' certificates, or may do so: it would lose its access to logs and commands.
 async fn require_no_verifier(client: &Client) -> Result<(), ServingError> {
+    let mut unseen = control_plane_nodes::labelled(client).await?;
     for pod in control_plane_nodes::pods(client).await? {
         let node = pod["spec"]["nodeName"].as_str().unwrap_or_default().to_owned();
         let api_server = Manifest::of(pod, Component::KubeApiServer);
         if api_server.argument("kubelet-certificate-authority").is_some_and(|it| !it.is_empty()) {
             return Err(ServingError::Verified { node });
         }
+        unseen.remove(&node);
     }
-    Ok(())
+    unseen.into_keys().next().map_or(Ok(()), |node| Err(ServingError::NoServerPod { node }))
 }
 
 async fn approve_and_survey(
@@ -258,7 +260,26 @@ mod tests {
     use std::fs;
     use std::process::Command;
 
+    use cluster::kube::Connection;
+    use kubeadm::testbed::api::Api;
+
     use super::*;
+
+    #[tokio::test]
+    async fn a_control_plane_node_without_a_pod_may_verify_kubelets() {
+        let checked = async |with_pod: &'static [&str]| {
+            let api = Api::start(move |request| {
+                let item =
+                    |name: &&str| json!({ "metadata": { "name": name }, "spec": { "nodeName": name } });
+                let names = if request.contains("pods?") { with_pod } else { &["cp1", "cp2"] };
+                (200, json!({ "items": names.iter().map(item).collect::<Vec<_>>() }))
+            });
+            let client = Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
+            require_no_verifier(&client).await
+        };
+        checked(&["cp1", "cp2"]).await.unwrap();
+        assert!(matches!(checked(&["cp1"]).await, Err(ServingError::NoServerPod { node }) if node == "cp2"));
+    }
 
     /// Runs the script, optionally after an interrupted run. Returns the resulting configuration, and whether the kubelet was
     /// restarted.

@@ -1,7 +1,8 @@
 //! `endpoint check`.
 
 use host::{Code, Diagnostic};
-use lifecycle::endpoint::{EndpointCheck, EndpointState, check};
+use kubeadm::observed::control_plane_nodes::advice_without_server;
+use lifecycle::endpoint::{EndpointCheck, EndpointState, ServerFault, check};
 
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
@@ -17,17 +18,20 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     if found.has_passed() {
         return Ok(());
     }
-    let help = match found.state {
-        EndpointState::Unreachable(_) => {
-            "check the name, the firewalls on the way, and whether the load balancer reaches the control-plane nodes"
+    let without_server =
+        found.backends.iter().find(|(_, fault)| matches!(fault, Some(ServerFault::NotFound)));
+    let help = match (&found.state, without_server) {
+        (EndpointState::Unreachable(_), _) => {
+            "check the name, the firewalls on the way, and whether the load balancer reaches the control-plane nodes".into()
         }
+        (EndpointState::Serves, Some((node, _))) => advice_without_server(node),
         _ => {
             "let the load balancer pass TCP to all API servers, and start those that are down. If a certificate lacks the \
-             name, use the cluster's endpoint, or change it: kubewright endpoint set"
+             name, use the cluster's endpoint, or change it: kubewright endpoint set".into()
         }
     };
     let message = format!("{} does not work as the control-plane endpoint", found.address);
-    Err(Failure::plain(Code("endpoint.unusable"), message, Some(help.into())))
+    Err(Failure::plain(Code("endpoint.unusable"), message, Some(help)))
 }
 
 /// The name of a state in JSON, and what it means.
@@ -45,13 +49,20 @@ fn describe(state: &EndpointState) -> (&'static str, String) {
     }
 }
 
+fn describe_fault(fault: &ServerFault) -> String {
+    match fault {
+        ServerFault::NotFound => "has no Pod, so its address is not known".into(),
+        ServerFault::Failed(e) => Diagnostic::of(e).one_line(),
+    }
+}
+
 fn text(found: &EndpointCheck) -> String {
     let text = format!("{} {}\n", found.address, table::cell(&describe(&found.state).1));
     if found.backends.is_empty() {
         return text;
     }
     let rows = found.backends.iter().map(|(node, fault)| {
-        let state = fault.as_ref().map_or("serves this name".into(), |e| Diagnostic::of(e).one_line());
+        let state = fault.as_ref().map_or("serves this name".into(), describe_fault);
         format!("{}\t{}\n", table::cell(node), table::cell(&state))
     });
     format!("{text}\n{}", table::align(&format!("NODE\tAPI SERVER\n{}", rows.collect::<String>())))
@@ -59,7 +70,7 @@ fn text(found: &EndpointCheck) -> String {
 
 fn document(found: &EndpointCheck) -> Document {
     let backends = found.backends.iter().map(|(node, fault)| {
-        let fault = fault.as_ref().map_or(Document::Null, |e| Document::text(Diagnostic::of(e).one_line()));
+        let fault = fault.as_ref().map_or(Document::Null, |it| Document::text(describe_fault(it)));
         Document::Object(vec![("node", Document::text(node.as_str())), ("fault", fault)])
     });
     let (state, message) = describe(&found.state);

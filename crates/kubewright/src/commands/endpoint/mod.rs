@@ -6,6 +6,7 @@ use std::num::NonZeroU8;
 
 use cluster::api::schema::GoDuration;
 use host::Code;
+use kubeadm::observed::control_plane_nodes::advice_without_server;
 use lifecycle::endpoint::proxy::{self, ProxyRequest, ProxyStatus, State, VirtualAddress};
 use lifecycle::endpoint::{Settled, forget, set};
 use serde_json::{Value, json};
@@ -68,16 +69,19 @@ fn run_set(command: &Command<'_>) -> Result<(String, Value), Failure> {
              They are: {}\n",
             others.join(" ")
         ),
-        Settled::Awaited { url, others, silent } => {
+        Settled::Awaited { url, others, silent, without_server } => {
             let gone = |name: &String| {
                 format!("{name} does not respond. If it is gone for good: kubewright node remove {name}\n")
+            };
+            let unknown = |name: &String| {
+                format!("No API server is known on {name}, so {}\n", advice_without_server(name))
             };
             format!(
                 "The certificate of this node's API server is now valid for {url}. The API servers of other nodes are \
                  not ready yet, so the cluster still uses its old endpoint.\n\n\
                  Run the same command on these nodes: {}\n{}",
                 others.join(" "),
-                silent.iter().map(gone).collect::<String>()
+                silent.iter().map(gone).chain(without_server.iter().map(unknown)).collect::<String>()
             )
         }
         Settled::Followed { url } => format!("This node now uses the control-plane endpoint {url}.\n"),
