@@ -49,6 +49,8 @@ pub enum Query<'a> {
     KubeletVersion,
     /// What the program at this path prints for `--version`.
     ProgramVersion(&'a Path),
+    /// The version of the `etcdutl` at this path, which knows no `--version`.
+    EtcdUtilityVersion(&'a Path),
     /// The settings that this containerd makes of a file and its imports, or of its default file.
     ContainerdSettings { program: &'a Path, config: Option<&'a Path> },
     /// The URLs of the repositories that apt reads, one per line.
@@ -77,6 +79,7 @@ impl Query<'_> {
         Ok(match self {
             Self::KubeletVersion => Invocation::new("kubelet", &["--version"]),
             Self::ProgramVersion(program) => Invocation::new(&program.to_string_lossy(), &["--version"]),
+            Self::EtcdUtilityVersion(program) => Invocation::new(&program.to_string_lossy(), &["version"]),
             Self::ContainerdSettings { program, config } => {
                 let config = config.map(|path| format!("--config={}", path.display()));
                 Invocation::new(
@@ -185,6 +188,7 @@ impl ServiceManager {
                 _,
                 Query::KubeletVersion
                 | Query::ProgramVersion(_)
+                | Query::EtcdUtilityVersion(_)
                 | Query::ContainerdSettings { .. }
                 | Query::AptSources
                 | Query::DnfUpdates

@@ -3,10 +3,11 @@
 //! Images built by the etcd project contain it. The older ones built by Kubernetes do not, and clusters that were not upgraded
 //! since still run them. So the node's other images and the host's programs are searched too.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cluster::api::image_reference::tag;
 use cri::{Limits, Program, Runtime};
+use host::service::Query;
 use host::{Host, Observe};
 use kubeadm::Context;
 use kubeadm::actions::components::trial::{self, TrialResult};
@@ -130,8 +131,7 @@ fn candidates(host: &dyn Observe, image: &str, images: impl Iterator<Item = Stri
     own.into_iter().chain(others).chain(on_host(host, image)).collect()
 }
 
-/// Runs a candidate to check that it exists and is of the right series. `None` if the kubelet may have killed each
-/// attempt, or deleted its log, as on a slow node.
+/// Checks that a candidate runs in a container. `None` if the kubelet may have killed each attempt, as on a slow node.
 async fn works(
     host: &dyn Host,
     runtime: &Runtime,
@@ -141,8 +141,7 @@ async fn works(
     let program = candidate.run(&["version".to_owned()], Vec::new(), Vec::new());
     let outcome = trial::try_once(host, runtime, &program, site.cgroup_driver).await?;
     let works = match outcome {
-        TrialResult::Done(lines) if lines.is_empty() => None,
-        TrialResult::Done(lines) => Some(is_of_series(version(&site.image()), told_version(&lines))),
+        TrialResult::Done => Some(true),
         TrialResult::Refused(_) => Some(false),
         TrialResult::Unclear => None,
     };
@@ -150,19 +149,18 @@ async fn works(
     Ok(works)
 }
 
-/// Whether `etcdutl` is of the same series as etcd. An unknown version, as with a custom tag, is accepted.
-fn is_of_series(etcd: Option<Version>, utility: Option<Version>) -> bool {
-    etcd.zip(utility).is_none_or(|(etcd, utility)| etcd.series == utility.series)
+/// Whether the host's `etcdutl` at this path is of the same series as etcd. Any fits an etcd of unknown version, as with a custom tag.
+fn is_of_series(host: &dyn Observe, path: &Path, etcd: Option<Version>) -> bool {
+    let series = || {
+        let told = host.query(Query::EtcdUtilityVersion(path)).ok()?.stdout;
+        Some(told.lines().find_map(|line| parse(line.strip_prefix("etcdutl version: ")?.trim()))?.series)
+    };
+    etcd.is_none_or(|etcd| series() == Some(etcd.series))
 }
 
-/// Parses the last line such as `etcdutl version: 3.6.5`. An interrupted run may have left earlier ones.
-fn told_version(lines: &[String]) -> Option<Version> {
-    lines.iter().rev().find_map(|line| parse(line.strip_prefix("etcdutl version: ")?.trim()))
-}
-
-/// The host's `etcdutl`, from a bundle or installed by the administrator.
+/// The host's `etcdutl`, from a bundle or installed by the administrator, if it fits the etcd of this image.
 fn on_host(host: &dyn Observe, image: &str) -> Option<Utility> {
-    let path = host.find_program(NAME)?;
+    let path = host.find_program(NAME).filter(|path| is_of_series(host, path, version(image)))?;
     let program = path.display().to_string();
     Some(Utility { image: image.to_owned(), program, sees: Some(path) })
 }
@@ -214,11 +212,20 @@ fn parse(version: &str) -> Option<Version> {
 
 #[cfg(test)]
 mod tests {
-    use kubeadm::testbed::fake_host::FakeHost;
+    use kubeadm::testbed::fake_host::{FakeHost, output};
 
     use super::*;
 
     const OLD: &str = "registry.k8s.io/etcd:3.6.4-0";
+
+    /// A host whose `etcdutl` names this version.
+    fn host_with(version: &str) -> FakeHost {
+        let mut host = FakeHost::ready();
+        host.programs.insert("etcdutl");
+        let query = Query::EtcdUtilityVersion(Path::new("/usr/bin/etcdutl"));
+        host.says(&format!("{query:?}"), output(true, &format!("etcdutl version: {version}\n")));
+        host
+    }
 
     /// The candidates on a node that has `others` besides the etcd image.
     fn found(host: &FakeHost, image: &str, others: &[&str]) -> Vec<Utility> {
@@ -227,8 +234,7 @@ mod tests {
 
     #[test]
     fn a_newer_image_on_the_node_serves_before_a_program_of_the_host() {
-        let mut host = FakeHost::ready();
-        host.programs.insert("etcdutl");
+        let host = host_with("3.6.8");
         let newer = "registry.k8s.io/etcd:3.6.8-0";
         let candidates = found(&host, OLD, &[newer]);
         assert_eq!(candidates.first(), Some(&Utility::of_image(newer)));
@@ -237,8 +243,7 @@ mod tests {
 
     #[test]
     fn a_program_of_the_host_runs_in_the_image_of_etcd() {
-        let mut host = FakeHost::ready();
-        host.programs.insert("etcdutl");
+        let host = host_with("3.6.8");
         let program = PathBuf::from("/usr/bin/etcdutl");
         let expected = Utility { image: OLD.into(), program: "/usr/bin/etcdutl".into(), sees: Some(program) };
         // An `etcdutl` of another series would produce unusable data.
@@ -288,11 +293,17 @@ mod tests {
             (program.command, program.sees),
             (vec!["/b".into(), "version".into()], vec!["/b".into(), "/c".into()])
         );
-        let told = told_version(&["etcdutl version: 3.6.8".into(), "API version: 3.6".into()]);
-        assert_eq!(told, Some(Version { series: (3, 6), patch: 8 }));
-        assert!(is_of_series(version(OLD), told));
-        assert!(!is_of_series(version("registry.k8s.io/etcd:3.5.21-0"), told));
-        assert!(is_of_series(version("example.org/etcd:ours"), told), "whoever has built it knows");
-        assert!(is_of_series(version(OLD), None), "a slow node may not have written yet what it said");
+    }
+
+    #[test]
+    fn a_program_of_the_host_must_name_the_series_of_etcd() {
+        for told in ["3.5.21", "3.7.0", ""] {
+            assert!(found(&host_with(told), OLD, &[]).is_empty(), "{told}");
+        }
+        assert_eq!(
+            found(&host_with("3.7.0"), "example.org/etcd:ours", &[]).len(),
+            2,
+            "whoever has built it knows"
+        );
     }
 }

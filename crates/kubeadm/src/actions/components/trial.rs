@@ -90,8 +90,8 @@ async fn find_refusals(
 /// The result of a short-lived container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TrialResult {
-    /// The container succeeded, and printed these lines. There are none if the runtime has kept no log in any attempt.
-    Done(Vec<String>),
+    /// The container succeeded.
+    Done,
     /// The container failed, for this reason.
     Refused(String),
     /// The kubelet may have stopped the container in every attempt.
@@ -99,19 +99,15 @@ pub enum TrialResult {
 }
 
 impl TrialResult {
-    /// The result of a container that has exited by itself.
-    fn of_exit(exit_code: i32, log: &str) -> Self {
-        let lines = said(log);
-        match exit_code {
-            0 => Self::Done(lines.into_iter().map(str::to_owned).collect()),
-            _ => Self::Refused(telling(&lines).unwrap_or_else(|| format!("it exited with {exit_code}"))),
-        }
+    /// The result of a container that has failed by itself.
+    fn of_failure(exit_code: i32, log: &str) -> Self {
+        Self::Refused(telling(&said(log)).unwrap_or_else(|| format!("it exited with {exit_code}")))
     }
 
     /// What the user must know about the trial of a component; `None` only if it was seen to start.
     fn finding(&self, component: &str, remedy: &str) -> Option<Finding> {
         match self {
-            Self::Done(_) => None,
+            Self::Done => None,
             Self::Refused(reason) => Some(refusal(component, reason, remedy)),
             Self::Unclear => Some(warning(format!(
                 "could not test whether {component} starts: none of {ATTEMPTS} attempts ran to its end"
@@ -139,11 +135,12 @@ pub async fn try_once(
         // The kubelet may have removed the Pod already.
         let _ = workbench.remove().await;
         match ended {
+            Ok(ended) if ended.exit_code == 0 => return Ok(TrialResult::Done),
             Ok(ended) if KILLED.contains(&ended.exit_code) => failures.clear(),
             Ok(ended) => match read_log(host, &ended.log).await {
-                Some(log) => return Ok(TrialResult::of_exit(ended.exit_code, &log)),
+                Some(log) => return Ok(TrialResult::of_failure(ended.exit_code, &log)),
                 // A kubelet that notices the exit of a container that it does not know deletes its log.
-                None => without_log = Some(TrialResult::of_exit(ended.exit_code, "")),
+                None => without_log = Some(TrialResult::of_failure(ended.exit_code, "")),
             },
             Err(_) if is_disturbed => {}
             Err(e) => failures.push(e.to_string()),
@@ -232,14 +229,17 @@ mod tests {
         host.file("/kept.log", "2026-12-17T10:00:00Z stderr F Error: unknown flag: --gone\n");
         assert_eq!(read_log(&host, Path::new("/deleted.log")).await, None);
         let log = read_log(&host, Path::new("/kept.log")).await.unwrap();
-        assert_eq!(TrialResult::of_exit(1, &log), TrialResult::Refused("Error: unknown flag: --gone".into()));
-        assert_eq!(TrialResult::of_exit(1, ""), TrialResult::Refused("it exited with 1".into()));
+        assert_eq!(
+            TrialResult::of_failure(1, &log),
+            TrialResult::Refused("Error: unknown flag: --gone".into())
+        );
+        assert_eq!(TrialResult::of_failure(1, ""), TrialResult::Refused("it exited with 1".into()));
     }
 
     #[test]
     fn only_a_trial_that_succeeded_has_no_finding() {
         let severity = |result: TrialResult| result.finding("etcd", "remove it").map(|it| it.severity);
-        assert_eq!(severity(TrialResult::Done(Vec::new())), None);
+        assert_eq!(severity(TrialResult::Done), None);
         assert_eq!(severity(TrialResult::Unclear), Some(Severity::Warning));
         assert_eq!(severity(TrialResult::Refused("unknown flag".into())), Some(Severity::Error));
     }
