@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use super::endpoint_host::{EndpointHost, read};
 use super::followers;
 use super::others::{is_local_balancer, naming};
-use super::servers::{ServerFault, answers, host_port, locate, try_each};
+use super::servers::{ServerFault, answers, host_port, is_without_node, locate, try_each};
 use super::{EndpointError, certificate, kubeconfigs, published};
 
 /// The result of `endpoint set`.
@@ -82,6 +82,8 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for (name, fault) in try_each(&site.kubeconfig, &servers, &host).await? {
         match &fault {
+            // This can be an address that all API servers share and advertise, so it counts as no node's own.
+            None if is_without_node(&name) => {}
             None => serving.extend(servers.get(&name).into_iter().flatten()),
             Some(ServerFault::NotFound) => without_server.push(name.clone()),
             Some(ServerFault::Failed(ApiError::Unreachable { .. })) => silent.push(name.clone()),
