@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cluster::api::endpoint::parse_host_port;
 use cluster::artifacts::node_labels::ZONE;
+use host::ShellWord;
 use host::diagnostic::Fault;
 use kubeadm::observed::shutdown_delay;
 use lifecycle::endpoint::proxy::PORT;
@@ -151,9 +152,10 @@ impl Fleet<'_> {
             return Ok(());
         }
         let reason =
-            "the cluster keeps its endpoint, because the API server of another node lacks the new one";
-        let help = "run this on each control-plane node: kubewright endpoint set";
-        Err(FleetError::unfit(&site.host.name, reason, Some(help.into())))
+            "the cluster keeps its endpoint, because not every API server was seen to serve the new one";
+        let address = ShellWord::new(&self.file.endpoint_address().unwrap_or_default());
+        let help = format!("see on a control-plane node what is missing: kubewright endpoint set {address}");
+        Err(FleetError::unfit(&site.host.name, reason, Some(help)))
     }
 
     /// Creates the cluster on the host.
