@@ -82,8 +82,6 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for (name, fault) in try_each(&site.kubeconfig, &servers, &host).await? {
         match &fault {
-            // This can be an address that all API servers share and advertise, so it counts as no node's own.
-            None if is_without_node(&name) => {}
             None => serving.extend(servers.get(&name).into_iter().flatten()),
             Some(ServerFault::NotFound) => without_server.push(name.clone()),
             Some(ServerFault::Failed(ApiError::Unreachable { .. })) => silent.push(name.clone()),
@@ -99,9 +97,11 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
         return Err(EndpointError::Astray { url, servers, source, keeps: "the cluster keeps" });
     }
     // Keep the old name only if it was shared. A node's own address is in that node's certificate anyway, and
-    // leads to no other.
-    let is_shared =
-        |former: &String| *former != host && serving.iter().all(|server| server.advertise_address != *former);
+    // leads to no other. A server without a node can be a shared address that all API servers advertise.
+    let of_nodes = servers.iter().filter(|(name, _)| !is_without_node(name)).flat_map(|(_, server)| server);
+    let is_shared = |former: &String| {
+        *former != host && of_nodes.clone().all(|server| server.advertise_address != *former)
+    };
     let former = parse_host_port(&former).ok().map(|(host, _)| host);
     if let Some(former) = former.as_ref().filter(|it| **it != host) {
         for object in naming(&site.client, former).await.map_err(failed)? {
