@@ -1,0 +1,103 @@
+//! What each action of a plan does on its host, except for those in `drained.rs`.
+
+use lifecycle::addons::requests::SizeAddons;
+use lifecycle::backup::Ownership;
+use lifecycle::node::requests::UncordonNode;
+use lifecycle::settings::labels_and_taints::Marks;
+use lifecycle::settings::requests::MarkNode;
+
+use super::Run;
+use crate::FleetError;
+use crate::apply::Site;
+use crate::changes::follow_labels;
+use crate::connection::Connection;
+use crate::drift::{self, Difference};
+use crate::file::HostSpec;
+use crate::plan::{Action, Step};
+
+impl Run<'_> {
+    pub(super) fn perform(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
+        let fleet = self.fleet;
+        let bundle = || self.order.supplies.of(step.action, site);
+        match (step.action, self.member()) {
+            (Action::Prepare | Action::InstallPackages | Action::InstallRuntime, _) => {
+                fleet.install(site, step.action, self.order.supplies)
+            }
+            (Action::LoadImages, _) => fleet.load_images(site, bundle()?).map(drop),
+            (Action::DownloadUpgrade, _) => fleet.download_upgrade(site, &self.order.plan.then),
+            (Action::CheckRuntime, _) => fleet.check_runtime(site, bundle()?),
+            (Action::AddImages, _) => {
+                fleet.add_images(site, bundle()?, !self.order.plan.creates_node(&step.host))
+            }
+            (Action::UpgradeCluster, _) => fleet.upgrade_cluster(site),
+            (Action::ConfigureCluster, _) => fleet.configure_cluster(site, self.order.plan),
+            (Action::ConfigureNode, Some(member)) => fleet.configure_node(site, member),
+            (Action::Patch, _) => fleet.patch(site),
+            (Action::SetArguments, _) => fleet.set_arguments(site),
+            (Action::ApplyNetwork, _) => fleet.apply_network(site),
+            (Action::ApplyManifests, _) => {
+                fleet.apply_manifests(site, step.entry.as_deref().unwrap_or_default())
+            }
+            (Action::RemoveManifests, _) => {
+                fleet.remove_manifests(site, step.entry.as_deref().unwrap_or_default())
+            }
+            (Action::SizeAddons, _) => site.connection.query(&SizeAddons(fleet.file.addon_sizes())),
+            (Action::StartProxy, _) => fleet.start_proxy(site, &self.order.plan.api_servers),
+            (Action::SwitchEndpoint, _) => fleet.switch_endpoint(site),
+            (Action::Init, _) => {
+                fleet.init(site)?;
+                fleet.reserve(&site.host.name, self.order.holder)?;
+                self.welcome(site, site.connection)
+            }
+            (Action::JoinControlPlane | Action::Join, Some(member)) => {
+                fleet.join(site, member, self.facts(member)?)?;
+                self.welcome(site, member)
+            }
+            (Action::Remove, Some(member)) => {
+                fleet.drain(site, member)?;
+                // The drain may have taken long enough to lose the locks.
+                self.confirm(site.connection)?;
+                fleet.remove(site, member)
+            }
+            // Do not drain: the kubelet has stopped, so the Pods would never be reported as terminated.
+            (Action::FinishRemoval, Some(member)) => fleet.remove(site, member),
+            (Action::Uncordon, Some(member)) => member.query(&UncordonNode { node: site.host.name.clone() }),
+            (Action::Forget, Some(member)) => member.ask(&["node", "remove", &site.host.name], &[]).map(drop),
+            (Action::Reset, _) => fleet.reset(site),
+            (Action::Mark, Some(member)) => {
+                follow_labels(site.connection, &step.changes)?;
+                mark(member, site.host, &step.changes)
+            }
+            (Action::RenewCertificates, _) => {
+                site.connection.ask(&["certs", "renew", "schedule"], &[]).map(drop)
+            }
+            (Action::LeaveCertificates, _) => {
+                site.connection.ask(&["certs", "renew", "unschedule"], &[]).map(drop)
+            }
+            (Action::ScheduleBackups, _) => fleet.schedule_backups(
+                site,
+                if self.order.plan.takes_over { Ownership::TakeOver } else { Ownership::Respect },
+                true,
+            ),
+            (action, _) => fleet.set_feature(site, action),
+        }
+    }
+
+    /// Records on a new node the settings that it was created with, and on its Node object which labels and taints come
+    /// from the file.
+    fn welcome(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
+        let supplies = |step: &Step| step.action.needs_bundle() && step.host == site.host.name;
+        self.fleet.remember_new_node(site, self.order.plan.steps.iter().any(supplies))?;
+        mark(member, site.host, &[])
+    }
+}
+
+/// Changes the labels and taints of a node, and records those of the file as last applied.
+fn mark(member: &Connection, host: &HostSpec, changes: &[Difference]) -> Result<(), FleetError> {
+    let request = drift::request(host, changes);
+    if request.applied == Marks::default() && changes.is_empty() {
+        Ok(())
+    } else {
+        member.query(&MarkNode(request))
+    }
+}
