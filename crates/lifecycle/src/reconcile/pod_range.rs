@@ -1,7 +1,7 @@
 //! Moves a node with Flannel to the Pod range that its Node has after a restore.
 //!
-//! A node that joined after the snapshot gets any free range, and its former one may belong to another Node. Flannel follows, because
-//! its Pod is replaced. But the bridge keeps its address, and the plugin `bridge` then refuses every new Pod. With IPv6, it adds a second
+//! A node that joined after the snapshot gets any free range, and its former one may belong to another Node. Flannel follows when it
+//! starts again. But the bridge keeps its address, and the plugin `bridge` then refuses every new Pod. With IPv6, it adds a second
 //! address instead.
 
 use std::path::Path;
