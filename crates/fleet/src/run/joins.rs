@@ -6,6 +6,7 @@ use std::thread;
 use cluster::api::schema::GoDuration;
 
 use super::{HostEvent, PARALLEL_STEPS, Run};
+use crate::FleetError;
 use crate::batches::{Batches, not_ready, wait_until_ready};
 use crate::plan::{Action, Step};
 
