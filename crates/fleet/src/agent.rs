@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use host::failed_reads::AfterFailedRead;
 use kubeadm::{Context, Event, Reporter};
+use lifecycle::agent::uploads;
 use lifecycle::protocol::{Agent, Refusal, Request, wire};
 use lifecycle::settings::shared_settings::requests::EndKubeProxyTrial;
 use serde_json::Value;
@@ -21,6 +22,12 @@ use served::{Handler, not_known};
 /// An agent that holds the host lock exits if it receives nothing for this long, because the connection is lost or the
 /// run has ended.
 pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
+/// Heartbeats are sent at this interval.
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
+/// A long request is sent as several lines, each with this prefix. The agent acknowledges each with an empty line.
+pub(crate) const PART_PREFIX: char = '+';
+/// The prefix of the last of those lines, which the agent answers.
+pub(crate) const LAST_PART_PREFIX: char = '=';
 
 /// Discards events, because the client expects only answers on the agent's output.
 struct Quiet;
@@ -29,13 +36,15 @@ impl Reporter for Quiet {
     fn event(&self, _: &Event) {}
 }
 
-/// Answers requests until the input ends or the heartbeat stops, then releases the locks and deletes the invitations.
+/// Answers requests until the input ends or the heartbeat stops, then releases the locks, and deletes the invitations and
+/// the uploads that are left.
 pub async fn serve(context: Context<'_>, requests: impl Read + Send + 'static, say: impl Fn(&str)) {
     let (sender, mut lines) = mpsc::unbounded_channel();
     thread::spawn(move || {
         BufReader::new(requests).lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
     });
     let mut agent = Agent::new(Context { reporter: &Quiet, ..context });
+    let mut request = String::new();
     loop {
         let line = if agent.has_host_lock() {
             timeout(HEARTBEAT_TIMEOUT, lines.recv()).await.ok().flatten()
@@ -44,9 +53,18 @@ pub async fn serve(context: Context<'_>, requests: impl Read + Send + 'static, s
         };
         let Some(line) = line else { break };
         // An empty line is a heartbeat.
-        if !line.is_empty() {
-            say(&format!("{}\n", wire::render_answer(&answer(&mut agent, &line).await)));
+        if let Some(part) = line.strip_prefix(PART_PREFIX) {
+            request.push_str(part);
+            say("\n");
+        } else if !line.is_empty() {
+            request.push_str(line.strip_prefix(LAST_PART_PREFIX).unwrap_or(&line));
+            let whole = std::mem::take(&mut request);
+            say(&format!("{}\n", wire::render_answer(&answer(&mut agent, &whole).await)));
         }
+    }
+    if agent.has_host_lock() {
+        // If this fails, the end of the next run removes them.
+        let _ = uploads::remove_unused(agent.context);
     }
     if agent.may_own_kube_proxy_trial() {
         // If this fails, the next run finds the trial.

@@ -5,10 +5,12 @@ mod commands;
 mod operation;
 #[cfg(test)]
 pub(crate) mod played;
+mod probe;
 mod receive;
 mod relay;
 mod ssh;
 mod transport;
+mod uploads;
 mod way;
 
 use std::path::Path;
@@ -18,12 +20,14 @@ use lifecycle::agent::facts::HostFacts;
 use serde_json::Value;
 
 use crate::FleetError;
+use crate::advice::Adviser;
 use crate::agent::Served;
 use crate::file::HostSpec;
 use crate::programs::Programs;
 pub use crate::upload::Upload;
 pub(crate) use commands::COMMAND_SILENCE_TIMEOUT;
 use operation::OperationOutput;
+pub(crate) use probe::is_unresponsive;
 pub use relay::serve_relay;
 use ssh::SshTransport;
 pub(crate) use transport::require_free;
@@ -84,8 +88,7 @@ impl Connection {
         self.transport.reopen()
     }
 
-    /// Sends a heartbeat to the agent. Does nothing while a request is in progress, which keeps the agent alive as
-    /// well.
+    /// Sends a heartbeat to the agent. Does nothing while a request is in progress, which sends its own.
     pub(crate) fn beat(&self) {
         self.transport.beat();
     }
@@ -102,7 +105,8 @@ impl Connection {
         member.filter(|member| member.name != self.name).map_or(Ok(()), Self::confirm)
     }
 
-    /// Uploads a file unless the host has it already, and returns its path on the host.
+    /// Uploads a file unless the host has it already, and returns its path on the host. Fails before the first byte if the
+    /// file does not fit. A failed upload leaves nothing, and the agent removes a forgotten file when the run ends.
     pub fn bring_file(&self, name: &str, file: &Upload) -> Result<String, FleetError> {
         self.transport.upload(name, file)
     }
@@ -114,7 +118,13 @@ impl Connection {
 
     /// Runs a command of this program, and returns what it prints.
     pub fn ask(&self, words: &[&str], input: &[u8]) -> Result<String, FleetError> {
-        self.transport.output(words, input)
+        self.transport.output(words, input).map_err(|mut error| {
+            // The reason is what the command has printed, which ends with its help.
+            if let FleetError::Command { reason, .. } = &mut error {
+                *reason = Adviser { host: &self.name, words, has_input: !input.is_empty() }.fit(reason);
+            }
+            error
+        })
     }
 
     /// The host's `status -o json`.
@@ -142,10 +152,12 @@ impl Connection {
         event: impl Fn(&Value),
     ) -> Result<Value, FleetError> {
         let mut output = OperationOutput::default();
-        let mut on_line = |line: &str| output.read(line).iter().for_each(&event);
+        let adviser = Adviser { host: &self.name, words, has_input: !input.is_empty() };
+        let mut on_line =
+            |line: &str| output.read(line).map(|it| adviser.fit_event(it)).iter().for_each(&event);
         match self.transport.operate(words, input, silence_timeout, &mut on_line)? {
             None => Ok(output.report),
-            Some(said) => Err(output.into_error(&self.name, words, said)),
+            Some(said) => Err(output.into_error(adviser, said)),
         }
     }
 }

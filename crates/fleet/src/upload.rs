@@ -48,29 +48,31 @@ impl Upload {
             packing
                 .write_all(&self.whole()?)
                 .and_then(|()| packing.finish())
-                .map_err(|source| FleetError::Read { path: self.path.clone(), source })
+                .map_err(|source| self.unreadable(source))
         };
         let packed = self.packed.get_or_init(|| pack().map_err(|e| e.to_string()));
-        packed.as_deref().map_err(|reason| FleetError::Read {
-            path: self.path.clone(),
-            source: io::Error::other(reason.clone()),
-        })
+        packed.as_deref().map_err(|reason| self.unreadable(io::Error::other(reason.clone())))
     }
 
     /// Reads the whole file into memory.
     pub(crate) fn whole(&self) -> Result<Vec<u8>, FleetError> {
         let mut content = Vec::new();
         let read = self.open()?.read_to_end(&mut content);
-        read.map(|_| content).map_err(|source| FleetError::Read { path: self.path.clone(), source })
+        read.map(|_| content).map_err(|source| self.unreadable(source))
     }
 
-    /// Opens the file as standard input for `ssh`, which avoids a copy in memory for each host.
+    /// Opens the file, to send it in parts without a copy in memory for each host.
     pub(crate) fn open(&self) -> Result<File, FleetError> {
         open(&self.path)
     }
+
+    /// The error for a failed read of this file.
+    pub(crate) fn unreadable(&self, source: io::Error) -> FleetError {
+        FleetError::Read { path: self.path.clone(), source }
+    }
 }
 
-#[allow(clippy::disallowed_methods, reason = "ssh reads it, without a copy in memory for each host")]
+#[allow(clippy::disallowed_methods, reason = "it is read in parts, without a copy in memory for each host")]
 fn open(path: &Path) -> Result<File, FleetError> {
     File::open(path).map_err(|source| FleetError::Read { path: path.into(), source })
 }

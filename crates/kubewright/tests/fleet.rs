@@ -176,13 +176,39 @@ fn a_host_under_a_wrong_address_is_left_alone() {
 #[test]
 fn what_a_login_prints_is_no_answer() {
     let stage = Stage::new();
-    stage.host("cp1", &[("banner", "Authorized use only\n")]);
+    stage.host("cp1", &[("banner", "Authorized use only\n\x1b[0m")]);
     stage.describe("- {name: cp1, role: control-plane, patches: patches}\n");
     fs::create_dir(stage.path("a/patches")).unwrap();
     fs::write(stage.path("a/patches/etcd+merge.yaml"), "metadata: {labels: {a: b}}").unwrap();
     stage.succeeds("a", "cluster apply --yes c.yaml");
     let configuration = stage.file("hosts/cp1/configuration");
     assert!(configuration.contains(r#""patches":{"directory":"/patches"}"#), "{configuration}");
+}
+
+#[test]
+fn a_worker_that_is_off_is_left_out_but_not_one_that_refuses_the_login() {
+    let stage = Stage::new();
+    ["cp1", "w1", "w2"].iter().for_each(|host| stage.host(host, &[]));
+    stage.describe("- {name: cp1, role: control-plane}\n- {name: w1}\n");
+    stage.succeeds("a", "cluster apply --yes c.yaml");
+    stage.host("w1", &[("locked", "")]);
+    stage.refuses("a", "cluster plan c.yaml", "Permission denied");
+    stage.refuses("a", "cluster status c.yaml", "make `ssh` work");
+    stage.host("w1", &[("off", "")]);
+    stage.describe("- {name: cp1, role: control-plane}\n- {name: w1}\n- {name: w2}\n");
+    for (words, expected) in [
+        ("cluster plan c.yaml -o json", "leftOut"),
+        ("cluster apply --yes c.yaml -o json", r#""leftOut":["w1"]"#),
+        ("cluster apply --yes c.yaml", "these workers are off, and were left out: w1"),
+        ("cluster drift c.yaml", "No route to host"),
+    ] {
+        let output = stage.run("a", words);
+        let said = text(&output);
+        assert_eq!(output.status.code(), Some(10), "{words}: {said}");
+        assert!(said.contains(expected) && !said.contains("All hosts"), "{words}: {said}");
+    }
+    assert_eq!(stage.file("hosts/w2/node"), "w2");
+    stage.refuses("a", "cluster status c.yaml", "cannot be reached, and is off");
 }
 
 #[test]

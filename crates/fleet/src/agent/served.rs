@@ -26,7 +26,7 @@ macro_rules! serve {
 }
 
 serve! {
-    lifecycle::addons::requests => [CompareAddons, SizeAddons],
+    lifecycle::addons::requests => [CompareAddons, SizeAddons, ObserveWorkloadHold],
     lifecycle::addons::manifests::requests => [
         LoadInventory, IdentifyObjects, CompareObjects, ApplyObjects, CheckReadiness, FinishEntry,
         RevertReleaseEdits, CheckRemoval, RemoveObjects, ProtectObjects, ObserveRelease,
@@ -35,19 +35,20 @@ serve! {
     lifecycle::agent::requests => [
         ObserveFacts, ObserveSituation, RenewUnits, ReadKubeconfig, LockHost, LockCluster, UnlockCluster,
         ConfirmClusterLock, InviteHost, WithdrawInvitation, ForgetLostNodes, ListenOnPorts, ProbeTargets,
+        PrepareUpload,
     ],
     lifecycle::backup::requests => [ObserveClusterUid, ListWaitingBackups],
     lifecycle::drift::requests => [ListDrift, RecordRunStart, RecordBaseline, ResolveDrift],
     lifecycle::encryption::requests => [CompareEncryption],
     lifecycle::etcd::requests => [
         ObserveSurvivor, HaltMember, SetMemberAside, StartMember, StartMemberAndWait, RecordRestore,
-        EndRestore,
+        EndRestore, CheckRestoreDuty, VerifyUploadedBackup, RemoveUploadedBackup,
     ],
     lifecycle::function_check::requests => [ChooseTrialPod, ObserveFunctionTargets, ProbeFunction, DeleteTrialPod, ListUncheckedNodes, MarkUnchecked],
     lifecycle::maintenance::requests => [
         FindNewestPackage, PlanPatch, BeginPatch, ObservePatchStage, ForgetPatch,
     ],
-    lifecycle::node::requests => [UncordonNode],
+    lifecycle::node::requests => [UncordonNode, ForeseeDrains, ObserveNodeService, StopLeftoverPods],
     lifecycle::readdress::requests => [
         ListStoredNodes, PlanMove, CheckMoveOutage, BeginMove, SetDetours, UpdateNextMember,
         SwitchWithoutWaiting, SwitchAddresses, FinishMove, TrustAddresses, EndMove,

@@ -52,6 +52,12 @@ fn each_line_but_a_heartbeat_gets_one_response() {
 }
 
 #[test]
+fn a_request_may_arrive_in_parts() {
+    let lines = [r#"+{"withdraw":{"id":"ab"#, "++", r#"==ef"}}"#, "\"confirm\""];
+    assert_eq!(responses(&[], &lines), ["\n", "\n", NULL, NULL]);
+}
+
+#[test]
 fn a_line_that_is_no_request_is_refused_and_the_session_continues() {
     for line in [
         "confirm",

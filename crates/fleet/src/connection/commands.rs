@@ -1,56 +1,34 @@
 //! Runs a shell's command lines on a host over SSH, and checks meanwhile that the host responds.
 
 use std::io::Write;
-use std::process::{Child, Stdio};
+use std::process::Child;
 use std::thread;
 use std::time::Duration;
 
 use super::ssh::SshTransport;
 use super::transport::{confirm, failed};
 use crate::FleetError;
+use crate::banner::WithoutBanner;
 use crate::lines::{self, Complaint, Lines, Silence};
-use crate::upload::Upload;
 
 /// While a command prints nothing, the host is checked at this interval.
 pub(super) const LIVENESS_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The longest time that a command may print nothing, unless it was given a longer timeout.
 pub(crate) const COMMAND_SILENCE_TIMEOUT: Duration = Duration::from_secs(3600);
-/// The slowest expected upload rate in bytes per second. It determines the timeout of an upload.
-const MIN_UPLOAD_RATE: u64 = 16 << 10;
 /// The size limit for the output of a command.
 const MAX_OUTPUT_BYTES: usize = 64 << 20;
-/// The line that separates the output of a command from what the user's login scripts print before it.
-const END_OF_BANNER: &str = "end-of-banner";
-
-/// What a command reads from its standard input.
-#[derive(Clone, Copy)]
-pub(super) enum Input<'a> {
-    Bytes(&'a [u8]),
-    File(&'a Upload),
-}
-
-pub(super) const NOTHING: Input<'static> = Input::Bytes(&[]);
 
 impl SshTransport {
-    /// Runs a command, and returns what it prints.
-    pub(super) fn succeed(&self, what: &str, line: &str, input: Input<'_>) -> Result<String, FleetError> {
+    /// Runs a program in place of the login shell, which then cannot print when it exits. Returns what the program prints.
+    pub(super) fn succeed(&self, what: &str, line: &str, input: &[u8]) -> Result<String, FleetError> {
         let mut output = String::new();
         let on_line = |line: &str| {
             output.push_str(line);
             if output.len() < MAX_OUTPUT_BYTES { Ok(()) } else { Err(Silence::Endless) }
         };
-        let silence_timeout = match input {
-            Input::Bytes(_) => COMMAND_SILENCE_TIMEOUT,
-            Input::File(upload) => {
-                COMMAND_SILENCE_TIMEOUT + Duration::from_secs(upload.length / MIN_UPLOAD_RATE)
-            }
-        };
-        let child = self.start(&format!("echo {END_OF_BANNER}; {line}"), input)?;
-        if let Some(said) = self.attend(what, child, LIVENESS_CHECK_INTERVAL, silence_timeout, on_line)? {
-            return Err(failed(&self.name, what, &said));
-        }
-        match output.split_once(&format!("{END_OF_BANNER}\n")) {
-            Some((_, own)) => Ok(own.to_owned()),
+        let child = self.start(&format!("exec {line}"), input)?;
+        match self.attend(what, child, LIVENESS_CHECK_INTERVAL, COMMAND_SILENCE_TIMEOUT, on_line)? {
+            Some(said) => Err(failed(&self.name, what, &said)),
             None => Ok(output),
         }
     }
@@ -66,8 +44,8 @@ impl SshTransport {
         silence_timeout: Duration,
         mut on_line: impl FnMut(&str) -> Result<(), Silence>,
     ) -> Result<Option<String>, FleetError> {
-        let errors = child.stderr.take().map(Complaint::of);
-        let lines = child.stdout.take().map(Lines::of);
+        let errors = child.stderr.take().map(WithoutBanner::of).map(Complaint::of);
+        let lines = child.stdout.take().map(WithoutBanner::of).map(Lines::of);
         let mut silent = Duration::ZERO;
         let result = loop {
             match lines.as_ref().map_or(Err(Silence::Ended), |lines| lines.next(check_interval)) {
@@ -97,13 +75,9 @@ impl SshTransport {
     }
 
     /// Starts a command on the host. Its input goes through standard input, so that it does not show in process lists.
-    pub(super) fn start(&self, line: &str, input: Input<'_>) -> Result<Child, FleetError> {
-        let stdin = match input {
-            Input::Bytes(_) => Stdio::piped(),
-            Input::File(upload) => upload.open()?.into(),
-        };
-        let mut child = self.spawn(line, stdin)?;
-        if let (Some(mut pipe), Input::Bytes(input)) = (child.stdin.take(), input) {
+    pub(super) fn start(&self, line: &str, input: &[u8]) -> Result<Child, FleetError> {
+        let mut child = self.spawn(line)?;
+        if let Some(mut pipe) = child.stdin.take() {
             let input = input.to_vec();
             // A command that exits before reading all input reports its own error.
             thread::spawn(move || _ = pipe.write_all(&input));

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::transport::title;
 use crate::FleetError;
+use crate::advice::Adviser;
 
 /// The error in the report of an operation that has failed.
 #[derive(Default, Deserialize)]
@@ -37,7 +38,7 @@ impl OperationOutput {
     }
 
     /// The error of an operation that has failed. `said` is the end of its standard error.
-    pub(super) fn into_error(self, host: &str, words: &[&str], said: String) -> FleetError {
+    pub(super) fn into_error(self, adviser: Adviser<'_>, said: String) -> FleetError {
         let Self { report, mut findings } = self;
         // Some operations send their findings as events, others only in the report.
         if findings.is_empty() {
@@ -45,10 +46,18 @@ impl OperationOutput {
         }
         let ReportedError { message, causes, help } =
             ReportedError::deserialize(&report["error"]).unwrap_or_default();
-        let parts: Vec<String> = message.into_iter().chain(causes).chain(findings).collect();
+        // The causes may quote other programs, and stay as they are.
+        let fit = |text: String| adviser.fit(&text);
+        let parts: Vec<String> =
+            message.map(fit).into_iter().chain(causes).chain(findings.into_iter().map(fit)).collect();
         // There is no report if the connection broke or the program did not start.
         let reason = if parts.is_empty() { said } else { parts.join(": ") };
-        FleetError::Command { host: host.into(), command: title(words), reason, help }
+        FleetError::Command {
+            host: adviser.host.into(),
+            command: title(adviser.words),
+            reason,
+            help: help.map(fit),
+        }
     }
 }
 
@@ -66,7 +75,10 @@ mod tests {
         let mut output = OperationOutput::default();
         assert_eq!(output.read("Welcome to w1"), None);
         assert!(events.iter().all(|event| output.read(&event.to_string()).is_none()));
-        match output.into_error("w1", &["join", "--config"], "killed".into()) {
+        match output.into_error(
+            Adviser { host: "w1", words: &["join", "--config"], has_input: true },
+            "killed".into(),
+        ) {
             FleetError::Command { reason, help, .. } => (reason, help),
             other => panic!("{other:?}"),
         }
@@ -74,10 +86,11 @@ mod tests {
 
     #[test]
     fn the_error_of_an_operation_has_its_causes_and_findings() {
-        let error = json!({ "code": "c", "message": "checks fail", "causes": ["two"], "help": "look" });
+        let error =
+            json!({ "code": "c", "message": "checks fail", "causes": ["two"], "help": "see --patches" });
         let report = json!({ "event": "report", "report": { "error": error, "findings": ["listed"] } });
         let finding = json!({ "event": "finding", "severity": "error", "message": "sent" });
-        let help = || Some("look".to_owned());
+        let help = || Some("see `hosts[].patches` in the cluster file".to_owned());
         assert_eq!(error_after(&[finding, report.clone()]), ("checks fail: two: sent".into(), help()));
         assert_eq!(error_after(&[report]), ("checks fail: two: listed".into(), help()));
         assert_eq!(error_after(&[]), ("killed".into(), None));

@@ -1,9 +1,11 @@
-//! The shell scripts with which a host receives this program in parts, verifies its digest and runs it.
+//! The shell scripts with which a host receives this program or another file in parts, and verifies it.
 
-use crate::session::PART_BYTES;
+use host::ShellWord;
 
-/// The host prints this word to request the program, and again when it has received it.
+/// The host prints this word to request the program.
 pub(super) const WANTED: &str = "kubewright-wanted";
+/// A host gives up a file if a part takes so long. It may not notice for hours that a connection was cut.
+const PART_TIMEOUT_SECONDS: u32 = 300;
 
 /// Returns a shell test for whether the host has an intact, executable copy of the program.
 pub(super) fn is_there(path: &str, length: u64, digest: &str) -> String {
@@ -18,17 +20,35 @@ fn is_whole(path: &str, length: u64, digest: &str) -> String {
     )
 }
 
-/// Returns the script that reads the length of the upload, then the upload, and unpacks it with `$1`. Until the program
-/// is complete and synced to disk, it has a temporary name that no other run uses. The script acknowledges each part
-/// and the whole file, then executes the agent.
-pub(super) fn receive(directory: &str, path: &str, length: u64, digest: &str) -> String {
-    let is_whole = is_whole("$new", length, digest);
+/// Returns the script that receives the program, and unpacks it with `$1`. It syncs the program to disk, and then executes
+/// the agent.
+pub(super) fn receive_program(directory: &str, path: &str, length: u64, digest: &str) -> String {
     // An older `sync` takes no file argument, and flushes everything.
+    let is_whole = is_whole("$new", length, digest);
+    let accept = format!("{is_whole} && chmod 700 $new && {{ sync $new 2>/dev/null || sync; }}");
+    let receive = receive(directory, path, "$1", &accept);
     format!(
-        "new={path}.$$; read -r left && umask 077 && mkdir -p {directory} && {{ while test $left -gt 0; do \
-         part=$((left < {PART_BYTES} ? left : {PART_BYTES})); head -c $part && echo >&3; left=$((left - part)); done | $1 >$new; }} 3>&1 && \
-         {is_whole} && chmod 700 $new && {{ sync $new 2>/dev/null || sync; }} && mv $new {path} && echo {WANTED} && exec {path} cluster agent; \
-         rm -f $new; echo 'the program did not arrive as it was sent' >&2; exit 1"
+        "{receive} && exec {path} cluster agent; echo 'the program did not arrive as it was sent' >&2; exit 1"
+    )
+}
+
+/// Returns the script that receives another file. Its length shows whether it is complete; SSH protects its content.
+pub(super) fn receive_file(directory: &str, path: &str, length: u64) -> String {
+    let receive = receive(directory, path, "cat", &format!("wc -c <\"$new\" | grep -qw {length}"));
+    format!("{receive} && exit; echo 'the file did not arrive as it was sent' >&2; exit 1")
+}
+
+/// Returns commands that read parts, each after a line with its length, until that length is 0. They acknowledge each part
+/// with a line, and also the whole file if `accept` succeeds. Until then the file has the name `$new`, which no other run
+/// uses, and which is removed however the shell exits.
+fn receive(directory: &str, path: &str, unpack: &str, accept: &str) -> String {
+    let (directory, path) = (ShellWord::new(directory), ShellWord::new(path));
+    format!(
+        "new={path}.$$; trap 'rm -f \"$new\"' EXIT; trap 'exit 1' HUP INT PIPE TERM; \
+         limit='timeout {PART_TIMEOUT_SECONDS}'; $limit true 2>/dev/null || limit=; \
+         umask 077 && mkdir -p {directory} && \
+         {{ while $limit sh -c 'read -r part && test \"$part\" -gt 0 && exec head -c \"$part\"'; do echo >&3; done | \
+         {unpack} >\"$new\"; }} 3>&1 && {accept} && mv \"$new\" {path} && echo received"
     )
 }
 
@@ -38,7 +58,7 @@ mod tests {
     use std::fs;
     use std::io::Write;
     use std::os::unix::fs::PermissionsExt;
-    use std::process::{Command, Stdio};
+    use std::process::Command;
     use std::time::Duration;
 
     use flate2::Compression;
@@ -46,7 +66,12 @@ mod tests {
     use sha2::{Digest, Sha256};
 
     use super::*;
-    use crate::session::Session;
+    use crate::lines::Silence;
+    use crate::pace::Pace;
+    use crate::session::tests::shell;
+    use crate::session::{LARGEST_PART_BYTES, Session};
+
+    const TIMEOUT: Duration = Duration::from_secs(60);
 
     /// Returns a script of this length that prints its arguments.
     fn program(length: usize) -> Vec<u8> {
@@ -70,29 +95,61 @@ mod tests {
         let place = tempfile::tempdir().unwrap();
         let directory = place.path().display().to_string();
         let path = format!("{directory}/kubewright-1");
-        let script =
-            before.to_owned() + &receive(&directory, &path, expected.len() as u64, &digest(expected));
-        let mut shell = Command::new("sh");
-        shell.args(["-c", &script, "sh", unpack]);
-        let pipes = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let session = Session::of(pipes.spawn().unwrap()).unwrap();
-        session.send(sent).unwrap();
-        let lines: Vec<String> = std::iter::from_fn(|| session.line(Duration::from_secs(60)).ok())
-            .map(|line| line.trim().to_owned())
-            .collect();
+        let receive = receive_program(&directory, &path, expected.len() as u64, &digest(expected));
+        let session = Session::of(shell(&format!("{before}set -- '{unpack}'; {receive}"))).unwrap();
+        let is_accepted = session.send_program(sent, TIMEOUT).is_ok();
+        let lines: Vec<String> =
+            std::iter::from_fn(|| session.line(TIMEOUT).ok()).map(|line| line.trim().to_owned()).collect();
+        session.end(Silence::Ended);
+        assert_eq!(is_accepted, !lines.is_empty());
         assert_eq!(fs::read_dir(place.path()).unwrap().count(), usize::from(!lines.is_empty()));
         lines
     }
 
     #[test]
     fn a_host_becomes_the_program_that_it_gets() {
-        for length in [100, PART_BYTES, 3 * PART_BYTES + 1] {
+        for length in [100, 16 << 10, 3 * LARGEST_PART_BYTES + 1] {
             let program = program(length);
-            assert_eq!(received("cat", &program, &program), [WANTED, "cluster agent"]);
+            assert_eq!(received("cat", &program, &program), ["cluster agent"]);
             let mut packing = GzEncoder::new(Vec::new(), Compression::none());
             packing.write_all(&program).unwrap();
-            assert_eq!(received("gzip -dc", &program, &packing.finish().unwrap()), [WANTED, "cluster agent"]);
+            assert_eq!(received("gzip -dc", &program, &packing.finish().unwrap()), ["cluster agent"]);
         }
+    }
+
+    /// Sends three of a file's six bytes, lets `finish` continue, and returns the contents of the files that are left.
+    fn left_after(before: &str, finish: impl FnOnce(&Session, u32)) -> Vec<Vec<u8>> {
+        let place = tempfile::tempdir().unwrap();
+        let directory = place.path().display().to_string();
+        let receiver =
+            shell(&format!("{before}{}", receive_file(&directory, &format!("{directory}/a b"), 6)));
+        let (process, session) = (receiver.id(), Session::of(receiver).unwrap());
+        session.send_part(b"\0\xff\n".to_vec(), &mut Pace::up_to(LARGEST_PART_BYTES)).unwrap();
+        finish(&session, process);
+        session.end(Silence::Ended);
+        fs::read_dir(place.path()).unwrap().map(|file| fs::read(file.unwrap().path()).unwrap()).collect()
+    }
+
+    #[test]
+    fn a_file_arrives_whole_or_not_at_all() {
+        let whole = |session: &Session, _: u32| session.send_program(b"0\n0", TIMEOUT).unwrap();
+        assert_eq!(left_after("", whole), [b"\0\xff\n0\n0"]);
+        assert_eq!(left_after("timeout() { return 127; }; ", whole), [b"\0\xff\n0\n0"]);
+        let nothing = Vec::<Vec<u8>>::new();
+        assert_eq!(left_after("", |_, _| {}), nothing, "the input ends between two parts");
+        assert_eq!(left_after("", |session, _| session.ask("3\na")), nothing, "it ends within a part");
+        assert_eq!(left_after("", |session, _| assert!(session.finish_file(TIMEOUT).is_err())), nothing);
+        let terminate = |_: &Session, process: u32| {
+            assert!(Command::new("sh").args(["-c", &format!("kill {process}")]).status().unwrap().success());
+        };
+        assert_eq!(left_after("", terminate), nothing);
+    }
+
+    #[test]
+    fn a_host_gives_up_a_file_whose_sender_has_fallen_silent() {
+        let impatient = "timeout() { shift; command timeout 5 \"$@\"; }; ";
+        let left = left_after(impatient, |session, _| assert_eq!(session.line(TIMEOUT), Err(Silence::Ended)));
+        assert!(left.is_empty());
     }
 
     #[test]
@@ -121,7 +178,7 @@ mod tests {
     fn a_host_whose_sync_takes_no_file_gets_the_program() {
         let program = program(100);
         let sync = "sync() { [ $# = 0 ]; }; ";
-        assert_eq!(received_after(sync, "cat", &program, &program), [WANTED, "cluster agent"]);
+        assert_eq!(received_after(sync, "cat", &program, &program), ["cluster agent"]);
     }
 
     #[test]

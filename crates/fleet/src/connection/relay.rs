@@ -2,14 +2,14 @@
 //!
 //! The bytes pass through the standard streams of `cluster relay` on the host, because many SSH servers forbid port forwarding.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use super::Connection;
-use super::ssh::GREETING;
 use super::transport::failed;
+use crate::banner::WithoutBanner;
 use crate::{FleetError, lines};
 
 impl Connection {
@@ -42,19 +42,16 @@ impl Connection {
     /// Starts to pass one client's bytes. The threads end when either side closes.
     fn relay(&self, address: &str, client: TcpStream) -> Option<()> {
         let (mut ssh, mut requests) = (self.transport.start_relay(address).ok()?, client.try_clone().ok()?);
-        let (mut input, mut output) = (ssh.stdin.take()?, BufReader::new(ssh.stdout.take()?));
+        let (mut input, mut output) = (ssh.stdin.take()?, WithoutBanner::of(ssh.stdout.take()?));
+        // A login script would wait for ever once it has filled this pipe.
+        let mut errors = ssh.stderr.take()?;
+        thread::spawn(move || pass(&mut errors, &mut io::sink()));
         thread::spawn(move || {
             pass(&mut requests, &mut input);
             drop(input);
             lines::end(&mut ssh);
         });
         thread::spawn(move || {
-            // Login scripts may print something first.
-            let _ = output
-                .by_ref()
-                .split(b'\n')
-                .map_while(Result::ok)
-                .find(|line| line.ends_with(GREETING.as_bytes()));
             pass(&mut output, &mut &client);
             client.shutdown(Shutdown::Both)
         });

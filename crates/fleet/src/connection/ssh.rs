@@ -8,32 +8,31 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use cluster::artifacts::layout::ADMIN_KUBECONFIG;
-use host::ShellWord;
+use cluster::artifacts::layout::{ADMIN_KUBECONFIG, STATE_DIR};
+use host::{Explain, ShellWord};
+use kubeadm::actions::etcd::space;
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::agent::requests::ObserveFacts;
+use lifecycle::agent::uploads::{DIRECTORY, PROGRAM_PREFIX};
 use lifecycle::protocol::{Request, wire};
 
-use super::commands::{Input, LIVENESS_CHECK_INTERVAL, NOTHING};
-use super::receive::{WANTED, is_there, receive};
+use super::commands::LIVENESS_CHECK_INTERVAL;
+use super::receive::{WANTED, is_there, receive_program};
 use super::transport::{Transport, failed, refused, title};
 use super::{Upload, c_library, way};
 use crate::FleetError;
+use crate::banner::{WithoutBanner, after_banner};
 use crate::file::HostSpec;
 use crate::lines::{Silence, each_line};
 use crate::programs::Programs;
 use crate::session::Session;
 
-/// The directory on a host for this program and other uploads.
-const DIRECTORY: &str = "/var/lib/kubewright/fleet";
 /// The ancestor of `DIRECTORY` that exists on every host.
 const PARENT: &str = "/var/lib";
-/// The prefix of the first line of our own output. Some hosts print a banner before it.
-pub(super) const GREETING: &str = "kubewright-host";
+/// The prefix of the line that shows that the login has succeeded.
+const GREETING: &str = "kubewright-host";
 /// The timeout for the SSH login.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
-/// The free space in bytes that a host needs in addition to the size of the program.
-const FREE_SPACE_MARGIN: u64 = 64 << 20;
 
 /// The transport to a real host.
 #[derive(Debug)]
@@ -75,14 +74,15 @@ impl SshTransport {
     /// All of that happens in one SSH session, because each session costs time on both machines. Nothing is written
     /// until the host has passed the checks.
     fn greet(&mut self, programs: &Programs, program: &Upload) -> Result<HostFacts, FleetError> {
-        self.program = format!("{DIRECTORY}/kubewright-{}", program.digest);
+        self.program = format!("{DIRECTORY}/{PROGRAM_PREFIX}{}", program.digest);
         let (path, length) = (&self.program, program.length);
         let is_there = ShellWord::new(&is_there(path, length, &program.digest));
-        let receive = ShellWord::new(&receive(DIRECTORY, path, length, &program.digest));
-        // The user's login shell may not be a POSIX shell, so the script runs in `sh`.
+        let receive = ShellWord::new(&receive_program(DIRECTORY, path, length, &program.digest));
+        // The user's login shell may not be a POSIX shell, so the script runs in `sh`. `df` describes the nearest
+        // directory that exists.
         let script = ShellWord::new(&format!(
             "me=$(id -u); sudo=; test \"$me\" = 0 || sudo='sudo -n'; \
-             echo \"{GREETING} $me $(uname -m) $(df -Pk {PARENT} | tail -n 1)\"; \
+             echo \"{GREETING} $me $(uname -m) $(df -Pk {DIRECTORY} {STATE_DIR} {PARENT} 2>/dev/null | head -n 2 | tail -n 1)\"; \
              $sudo true </dev/null || exit 1; \
              if $sudo sh -c {is_there} </dev/null; then exec $sudo {path} cluster agent; fi; \
              $sudo test -w {PARENT} </dev/null || {{ echo '{PARENT} is read-only' >&2; exit 1; }}; \
@@ -90,7 +90,7 @@ impl SshTransport {
              read -r question; echo \"{WANTED} $unpack\"; \
              exec $sudo sh -c {receive} sh \"$unpack\""
         ));
-        let session = Session::of(self.spawn(&format!("exec sh -c {script}"), Stdio::piped())?);
+        let session = Session::of(self.spawn(&format!("exec sh -c {script}"))?);
         let Some(session) = session else { return Err(self.unfit("ssh has no output")) };
         session.ask(&wire::render_request(&ObserveFacts));
         let begin = Instant::now();
@@ -129,21 +129,13 @@ impl SshTransport {
         let answer_timeout = ObserveFacts::TIMEOUT;
         let mut line = session.line(answer_timeout);
         if let Some(way) = line.as_deref().ok().and_then(|line| line.strip_prefix(WANTED)) {
-            // The columns of `df` are device, size, used and free.
-            let free =
-                words.nth(3).and_then(|kilobytes| kilobytes.parse::<u64>().ok()).map(|free| free << 10);
-            if let Some(free) = free.filter(|free| *free < length + FREE_SPACE_MARGIN) {
-                let needed = (length + FREE_SPACE_MARGIN) >> 20;
-                return Err(
-                    self.unfit(&format!("{PARENT} has {} MiB free, and needs {needed} MiB", free >> 20))
-                );
-            }
+            self.require_room(&words.collect::<Vec<_>>(), length)?;
             let sent = if way.contains("gzip") {
-                session.send(program.packed()?)
+                session.send_program(program.packed()?, answer_timeout)
             } else {
-                session.send(&program.whole()?)
+                session.send_program(&program.whole()?, answer_timeout)
             };
-            line = sent.and_then(|()| session.line(answer_timeout)).and_then(|_| {
+            line = sent.and_then(|()| {
                 session.ask(&wire::render_request(&ObserveFacts));
                 session.line(answer_timeout)
             });
@@ -156,6 +148,16 @@ impl SshTransport {
             Ok(Err(refusal)) => Err(refused(&self.name, ObserveFacts::DOING, refusal)),
             Err(silence) => Err(self.not_started(program, silence, &session.end(silence))),
         }
+    }
+
+    /// Checks that the program fits, by the columns that `df` has printed. A host without `df` gets the program all the same:
+    /// it removes an upload that fills its disk.
+    fn require_room(&self, columns: &[&str], length: u64) -> Result<(), FleetError> {
+        let [_device, _size, _used, free, _share, mount, ..] = columns else { return Ok(()) };
+        let Ok(kilobytes) = free.parse::<u64>() else { return Ok(()) };
+        let directory = if mount.starts_with(PARENT) { *mount } else { PARENT };
+        space::require_of_free(Path::new(directory), kilobytes.saturating_mul(1024), length)
+            .map_err(|full| FleetError::unfit(&self.name, &full.to_string(), full.help()))
     }
 
     /// The error for an agent that has not answered its first request. `said` is what the host has printed.
@@ -173,7 +175,7 @@ impl SshTransport {
 
     /// Asks the host's shell which C library it has.
     fn c_library(&self) -> Result<String, FleetError> {
-        self.succeed("getconf", &format!("sh -c {}", ShellWord::new(c_library::QUESTION)), NOTHING)
+        self.succeed("getconf", &format!("sh -c {}", ShellWord::new(c_library::QUESTION)), &[])
     }
 
     /// The shell's line for a command of this program.
@@ -181,14 +183,21 @@ impl SshTransport {
         format!("{}{} {}", self.prefix, self.program, ShellWord::line(words.iter().copied()))
     }
 
+    /// The shell's line that runs a script as root.
+    pub(super) fn as_root(&self, script: &str) -> String {
+        format!("{}sh -c {}", self.prefix, ShellWord::new(script))
+    }
+
     fn unfit(&self, reason: &str) -> FleetError {
         FleetError::unfit(&self.name, reason, None)
     }
 
+    /// Passes a line to the user's login shell. Read both streams of the process through [`WithoutBanner`].
     #[allow(clippy::disallowed_methods, reason = "it runs for minutes, and is read meanwhile")]
-    pub(super) fn spawn(&self, line: &str, stdin: Stdio) -> Result<Child, FleetError> {
+    pub(super) fn spawn(&self, line: &str) -> Result<Child, FleetError> {
         let mut ssh = Command::new("ssh");
-        ssh.args(&self.ssh).arg(line).stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped());
+        ssh.args(&self.ssh).arg(after_banner(line));
+        ssh.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         ssh.spawn().map_err(FleetError::NoClient)
     }
 }
@@ -196,10 +205,8 @@ impl SshTransport {
 impl Transport for SshTransport {
     fn exchange(&self, request: &str, timeout: Duration) -> Result<String, FleetError> {
         let mut session = self.session.lock().unwrap_or_else(PoisonError::into_inner);
-        let answer = session.as_ref().map_or(Err(Silence::Ended), |session| {
-            session.ask(request);
-            session.line(timeout)
-        });
+        let answer =
+            session.as_ref().map_or(Err(Silence::Ended), |session| session.exchange(request, timeout));
         // End the session, or a late answer would be taken for the answer to the next request.
         answer.map_err(|silence| {
             let said = session.take().map_or(silence.to_string(), |session| session.end(silence));
@@ -214,7 +221,7 @@ impl Transport for SshTransport {
     fn reopen(&self) -> Result<(), FleetError> {
         let script =
             ShellWord::new(&format!("echo {GREETING}; exec {}{} cluster agent", self.prefix, self.program));
-        let session = Session::of(self.spawn(&format!("exec sh -c {script}"), Stdio::piped())?);
+        let session = Session::of(self.spawn(&format!("exec sh -c {script}"))?);
         let Some(session) = session else { return Err(self.unfit("ssh has no output")) };
         loop {
             match session.line(LOGIN_TIMEOUT) {
@@ -236,13 +243,14 @@ impl Transport for SshTransport {
     }
 
     fn output(&self, words: &[&str], input: &[u8]) -> Result<String, FleetError> {
-        self.succeed(&title(words), &self.line(words), Input::Bytes(input))
+        self.succeed(&title(words), &self.line(words), input)
     }
 
     fn status(&self) -> Result<String, FleetError> {
         let words = ["status", "--kubeconfig", ADMIN_KUBECONFIG, "-o", "json"];
         // Status 1 says that something is broken.
-        self.succeed("status", &format!("{} || [ $? = 1 ]", self.line(&words)), NOTHING)
+        let script = format!("{} || [ $? = 1 ]", self.line(&words));
+        self.succeed("status", &format!("sh -c {}", ShellWord::new(&script)), &[])
     }
 
     fn operate(
@@ -252,7 +260,7 @@ impl Transport for SshTransport {
         silence_timeout: Duration,
         on_line: &mut dyn FnMut(&str),
     ) -> Result<Option<String>, FleetError> {
-        let child = self.start(&self.line(&[words, &["-o", "json"]].concat()), Input::Bytes(input))?;
+        let child = self.start(&format!("exec {}", self.line(&[words, &["-o", "json"]].concat())), input)?;
         self.attend(&title(words), child, LIVENESS_CHECK_INTERVAL, silence_timeout, |line| {
             on_line(line);
             Ok(())
@@ -261,8 +269,9 @@ impl Transport for SshTransport {
 
     fn execute(&self, words: &[String], line: &(dyn Fn(&str) + Sync)) -> Result<(), FleetError> {
         let command = format!("{}{}", self.prefix, ShellWord::line(words.iter().map(String::as_str)));
-        let mut child = self.start(&command, NOTHING)?;
-        let (output, errors) = (child.stdout.take(), child.stderr.take());
+        let mut child = self.start(&command, &[])?;
+        let (output, errors) =
+            (child.stdout.take().map(WithoutBanner::of), child.stderr.take().map(WithoutBanner::of));
         thread::scope(|scope| {
             scope.spawn(|| errors.into_iter().for_each(|pipe| each_line(pipe, line)));
             output.into_iter().for_each(|pipe| each_line(pipe, line));
@@ -275,38 +284,25 @@ impl Transport for SshTransport {
     }
 
     fn upload(&self, name: &str, file: &Upload) -> Result<String, FleetError> {
-        let path = format!("{DIRECTORY}/{name}");
-        let (sudo, word) = (self.prefix, ShellWord::new(&path));
-        let check = format!("{sudo}sha256sum {word} 2>/dev/null || true");
-        if !self.succeed("looking for a file", &check, NOTHING)?.starts_with(file.digest.as_str()) {
-            let put = ShellWord::new(&format!("umask 077 && cat >{word}.new && mv {word}.new {word}"));
-            self.succeed("copying a file", &format!("{sudo}sh -c {put}"), Input::File(file))?;
-        }
-        Ok(path)
+        self.bring(name, file)
     }
 
     fn remove(&self, path: &str) -> Result<(), FleetError> {
         let line = format!("{}rm -f {}", self.prefix, ShellWord::new(path));
-        self.succeed("removing a file", &line, NOTHING).map(drop)
+        self.succeed("removing a file", &line, &[]).map(drop)
     }
 
     fn start_relay(&self, address: &str) -> Result<Child, FleetError> {
         let relay = self.line(&["cluster", "relay", address]);
-        self.spawn(&format!("echo {GREETING}; exec {relay}"), Stdio::piped())
+        self.spawn(&format!("exec {relay}"))
     }
 }
 
 #[cfg(test)]
-#[allow(clippy::disallowed_methods, reason = "a shell stands for the host")]
 mod tests {
     use super::*;
     use crate::connection::COMMAND_SILENCE_TIMEOUT;
-
-    fn shell(script: &str) -> Child {
-        let mut shell = Command::new("sh");
-        let pipes = shell.args(["-c", script]).stdin(Stdio::piped()).stdout(Stdio::piped());
-        pipes.stderr(Stdio::piped()).spawn().unwrap()
-    }
+    use crate::session::tests::shell;
 
     /// Returns the output of `command`, on a host whose agent is the shell script `answers`.
     fn said(answers: &str, command: &str, silence_timeout: Duration) -> Result<String, String> {

@@ -8,6 +8,7 @@ use lifecycle::agent::requests::ConfirmClusterLock;
 use lifecycle::protocol::{Refusal, wire};
 
 use crate::FleetError;
+use crate::advice::Adviser;
 use crate::agent::Served;
 use crate::upload::Upload;
 
@@ -50,7 +51,7 @@ pub(super) trait Transport: Debug + Send + Sync {
     /// Removes an uploaded file.
     fn remove(&self, path: &str) -> Result<(), FleetError>;
 
-    /// Starts a process whose standard streams lead to `address`, once it has printed the greeting.
+    /// Starts a process whose standard streams lead to `address`. Its output begins with a banner.
     fn start_relay(&self, address: &str) -> Result<Child, FleetError>;
 }
 
@@ -76,6 +77,7 @@ pub(crate) fn require_free(holder: Option<String>, place: &str) -> Result<(), Fl
 
 pub(super) fn refused(host: &str, doing: &str, refusal: Refusal) -> FleetError {
     let Refusal { reason, help } = refusal;
+    let help = help.map(|help| Adviser { host, words: &[], has_input: false }.fit(&help));
     FleetError::Command { host: host.into(), command: doing.into(), reason, help }
 }
 

@@ -3,11 +3,15 @@
 # of its CA, `id` its machine id. Commands on a host with `delays` take so long that the host named there loses its cluster to another run. The API server
 # of a host with `mute` does not respond. The first login at a host with `crowded` is refused, as by a server with too many of them. `machine` is what `uname -m`
 # says there, `kubelet` and `api-server` are their versions, and `lacks` is how the host differs from a bundle. Each login prints `banner` first.
+# A host with `off` does not respond and its node is not Ready, and one with `locked` refuses the login.
 # Everything that hosts are told is in `log`, and how each starts its agent in its `greeting`, and what `init` got in its `configuration`.
-here=${0%/*} last= name= socket=
+here=${0%/*} last= name= socket= known=
 for word; do
     [ "$last" != -- ] || name=$word
-    case $word in -oControlPath=*) socket=${word#*=} ;; esac
+    case $word in
+    -oControlPath=*) socket=${word#*=} ;;
+    -oUserKnownHostsFile=\"*) known=${word#*\"} ;;
+    esac
     last=$word
 done
 # Two quotes and `%C` become 40 digits, and 17 letters are added until the socket is complete.
@@ -16,8 +20,13 @@ if [ $((${#socket} - 4 + 40 + 17)) -gt 107 ]; then
     exit 255
 fi
 host=$here/hosts/$name
-if [ ! -d "$host" ]; then
+if [ ! -d "$host" ] || [ -e "$host/off" ]; then
     echo "ssh: connect to host $name port 22: No route to host" >&2
+    exit 255
+fi
+if [ -n "$known" ] || [ -e "$host/locked" ]; then
+    [ -z "$known" ] || echo "$name key" >>"${known%\"}"
+    echo 'Permission denied (publickey).' >&2
     exit 255
 fi
 if rm "$host/crowded" 2>/dev/null; then
@@ -40,11 +49,12 @@ nodes() {
     comma=
     for other in "$here"/hosts/*; do
         if [ -e "$other/node" ] && [ "$(cat "$other/ca")" = "$(has ca)" ]; then
-            role=false
+            role=false ready=true
             [ ! -e "$other/control-plane" ] || role=true
+            [ ! -e "$other/off" ] && [ ! -e "$other/locked" ] || ready=false
             marks=$(cat "$other/marks" 2>/dev/null || echo '{}')
-            printf '%s{"name":"%s","machine":"%s","isReady":true,"isControlPlane":%s,"version":"RELEASE","marks":%s,"applied":%s}' \
-                "$comma" "$(cat "$other/node")" "$(cat "$other/id" 2>/dev/null || echo "${other##*/}")" $role "$marks" "$marks"
+            printf '%s{"name":"%s","machine":"%s","isReady":%s,"isControlPlane":%s,"version":"RELEASE","marks":%s,"applied":%s}' \
+                "$comma" "$(cat "$other/node")" "$(cat "$other/id" 2>/dev/null || echo "${other##*/}")" $ready $role "$marks" "$marks"
             comma=,
         fi
     done
@@ -65,6 +75,11 @@ has banner
 case $last in 'echo '*) eval "${last%%;*}" ;; esac
 case $last in
 *'cluster agent'*) printf %s "$last" >"$host/greeting" ;;
+*'read -r part'*)
+    while read -r part && [ "$part" -gt 0 ]; do head -c "$part" >/dev/null; echo; done
+    echo received
+    exit
+    ;;
 *)
     command=${last#*kubewright-}
     echo "$name: ${command#* }" >>"$here/log"
@@ -97,7 +112,7 @@ while read -r question; do
     case $question in
     '') continue ;;
     '"facts"') echo "{\"Ok\":$(facts)}"; continue ;;
-    '"situation"') echo '{"Ok":{}}'; continue ;;
+    '"situation"' | '{"foreseeDrains"'* | '{"nodeService"'*) echo '{"Ok":{}}'; continue ;;
     '"renewUnits"') echo '{"Ok":null}'; continue ;;
     '"nodes"')
         if [ -e "$host/mute" ]; then

@@ -5,3 +5,4 @@ pub mod host_lock;
 mod lost;
 pub mod reach;
 pub mod requests;
+pub mod uploads;

@@ -16,6 +16,7 @@ use super::facts::HostFacts;
 use super::host_lock::{Turn, lock_host, reserve_cluster};
 use super::lost::forget_lost;
 use super::reach::{Port, Reach, Target, listen, reach};
+use super::uploads::{self, PROGRAM_PREFIX};
 use crate::endpoint::kubeconfig_for_others;
 use crate::protocol::{Agent, Invitation, Refusal, Request, SHORT_TIMEOUT};
 
@@ -247,17 +248,37 @@ impl Request for ProbeTargets {
     }
 }
 
+/// Makes way for an upload, and refuses it if the file does not fit.
+#[derive(Serialize, Deserialize)]
+pub struct PrepareUpload {
+    /// The file's name in [`uploads::DIRECTORY`].
+    pub name: String,
+    /// The file's size.
+    pub bytes: u64,
+}
+
+impl Request for PrepareUpload {
+    type Answer = ();
+    const NAME: &str = "prepareUpload";
+    const DOING: &str = "checking the space for an upload";
+    const TIMEOUT: Duration = SHORT_TIMEOUT;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(uploads::prepare(agent.context.host, &self.name, self.bytes)?)
+    }
+}
+
 /// Removes the other versions of this program that were uploaded to the host. Only the holder of the host lock needs a
 /// copy, so this is safe while the lock is held.
 fn forget_other_versions(host: &dyn Host) -> Result<(), HostError> {
-    const PREFIX: &str = "kubewright-";
     let own = host.read_link(Path::new(THIS_PROGRAM))?;
     let (Some(directory), Some(name)) = (own.parent(), own.file_name().and_then(OsStr::to_str)) else {
         return Ok(());
     };
     let others = host.list(directory)?.unwrap_or_default();
-    let others = others.iter().filter_map(|other| other.to_str()).filter(|other| other.starts_with(PREFIX));
-    for other in others.filter(|other| name.starts_with(PREFIX) && *other != name) {
+    let others =
+        others.iter().filter_map(|other| other.to_str()).filter(|other| other.starts_with(PROGRAM_PREFIX));
+    for other in others.filter(|other| name.starts_with(PROGRAM_PREFIX) && *other != name) {
         host.remove_file(&directory.join(other))?;
     }
     Ok(())

@@ -62,7 +62,7 @@ const HOSTILE: [Hostile; 6] = [
         what: "its disk is full",
         user: "root",
         script: "mount -t tmpfs -o size=1m tmpfs $root/var/lib",
-        says: "/var/lib has 1 MiB free",
+        says: "/var/lib has 1 MiB of free space",
     },
     Hostile {
         what: "`/var/lib` is read-only",

@@ -8,8 +8,14 @@ for word; do
 done
 number=${host#n}
 here=${0%/*}
+echo end-of-banner
 case $last in
 *'cluster agent'*) ;;
+*'read -r part'*)
+    while read -r part && [ "$part" -gt 0 ]; do head -c "$part" >/dev/null; echo; done
+    echo received
+    exit
+    ;;
 *) cat >/dev/null; echo '{"event":"report","report":{}}'; exit ;;
 esac
 echo "kubewright-host 0 $(uname -m) /dev/sda 100000000 0 100000000 0% /var/lib"

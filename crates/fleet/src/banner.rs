@@ -1,0 +1,92 @@
+//! Separates the output of a command on a host from its *banner*: whatever the user's login scripts print before it.
+//!
+//! A banner may have any length and any bytes, and need not end its last line.
+
+use std::io::{self, Cursor, Read};
+
+/// The host prints this word and a line end on both of its streams, after the login scripts and before the command.
+const END_OF_BANNER: &str = "end-of-banner";
+/// So many bytes at the end of a banner are kept, in case the command never starts.
+const KEPT_BYTES: usize = 4 << 10;
+
+/// Returns the line for the user's login shell that marks the end of the banner, and then runs `command`.
+pub(crate) fn after_banner(command: &str) -> String {
+    // Not every login shell can redirect to standard error.
+    format!("echo {END_OF_BANNER}; sh -c 'echo {END_OF_BANNER} >&2'; {command}")
+}
+
+/// One stream of a command that was started with [`after_banner`]. If the command has never started, the stream has the
+/// last bytes that were printed instead, because `ssh` says there why the login has failed.
+pub(crate) struct WithoutBanner<R> {
+    pipe: R,
+    /// What was read together with the end of the banner; `None` before the first read.
+    read_ahead: Option<Cursor<Vec<u8>>>,
+}
+
+impl<R: Read> WithoutBanner<R> {
+    pub(crate) fn of(pipe: R) -> Self {
+        Self { pipe, read_ahead: None }
+    }
+}
+
+impl<R: Read> Read for WithoutBanner<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Self { pipe, read_ahead } = self;
+        match read_ahead.get_or_insert_with(|| Cursor::new(skip_banner(pipe))).read(buffer)? {
+            0 => pipe.read(buffer),
+            length => Ok(length),
+        }
+    }
+}
+
+/// Reads until the banner has ended, and returns the bytes that were read beyond it.
+fn skip_banner(pipe: &mut impl Read) -> Vec<u8> {
+    let end = format!("{END_OF_BANNER}\n").into_bytes();
+    let (mut last, mut part) = (Vec::new(), vec![0; 64 << 10]);
+    while let Ok(length @ 1..) = pipe.read(&mut part) {
+        last.extend_from_slice(part.get(..length).unwrap_or_default());
+        if let Some(position) = last.windows(end.len()).position(|window| window == end) {
+            return last.split_off(position + end.len());
+        }
+        last.drain(..last.len().saturating_sub(KEPT_BYTES));
+    }
+    last
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns what is left of a stream that arrives in these two pieces.
+    fn own_output(first: &[u8], second: &[u8]) -> Vec<u8> {
+        let mut own = Vec::new();
+        WithoutBanner::of(first.chain(second)).read_to_end(&mut own).unwrap();
+        own
+    }
+
+    #[test]
+    fn a_banner_may_be_anything_and_the_output_stays_as_it_is() {
+        let own = b"\x00\xff\r\nend-of-banner\n\x16\x03";
+        let (long, quoting) = (vec![b'x'; 1 << 20], after_banner("true"));
+        for banner in
+            [&b""[..], b"Welcome\n", b"\x1b]0;title\x07\x1b[0m", b"\xfe\xff", &long, quoting.as_bytes()]
+        {
+            assert_eq!(own_output(banner, &[b"end-of-banner\n", &own[..]].concat()), own);
+        }
+    }
+
+    #[test]
+    fn the_end_of_a_banner_may_arrive_in_pieces() {
+        let stream = b"Welcome end-of-banner\nown";
+        for position in 0..stream.len() {
+            let (first, second) = stream.split_at(position);
+            assert_eq!(own_output(first, second), b"own", "{position}");
+        }
+    }
+
+    #[test]
+    fn the_reason_for_a_failed_login_is_kept() {
+        assert_eq!(own_output(b"Permission ", b"denied\n"), b"Permission denied\n");
+        assert_eq!(own_output(&vec![b'x'; 3 * KEPT_BYTES], b"").len(), KEPT_BYTES);
+    }
+}
