@@ -42,15 +42,16 @@ pub(super) async fn prepare_stop(api: &ApiAccess, host: &dyn Observe) -> Departu
     let Ok(Some(manifest)) = Manifest::read(host, Component::KubeApiServer) else {
         return Departure { grace: GRACE, has_others: false };
     };
+    let mut servers = None;
     let prepared = async {
         if manifest.argument("endpoint-reconciler-type") == Some("none") {
             // The administrator keeps the addresses, and nobody would put this one back.
             return None;
         }
         let client = api.clone().client(host).await.ok()?;
-        leave(&client, manifest.argument("advertise-address")?, PROXY_DELAY).await
+        leave(&client, manifest.argument("advertise-address")?, PROXY_DELAY, &mut servers).await
     };
-    let servers = timeout(LIMIT, prepared).await.ok().flatten();
+    let _ = timeout(LIMIT, prepared).await;
     let is_only = servers == Some(Servers::OnlyThis);
     Departure {
         grace: if is_only { Duration::ZERO } else { after_delay(shutdown_delay::of(&manifest)) },
@@ -70,23 +71,34 @@ enum Servers {
     Others,
 }
 
-/// Takes an address out of the Service, unless it is the last, until it has stayed out for `delay`. `None` if a request fails,
-/// or the Service leads nowhere.
-async fn leave(client: &Client, address: &str, delay: Duration) -> Option<Servers> {
+/// Takes an address out of the Service, unless it is the last, until it has stayed out for `delay`.
+///
+/// `servers` says where the Service was last seen to lead, even if a later request fails or takes too long, as it does when
+/// etcd's leader has just changed. A server that has others must stop before its etcd. Otherwise it cannot delete its lease,
+/// the others keep its address in the Service, and Pods reach its successor while that still answers 403.
+async fn leave(client: &Client, address: &str, delay: Duration, servers: &mut Option<Servers>) -> Option<()> {
     let path =
         ObjectPath::collection("discovery.k8s.io/v1", "EndpointSlice", "default").ok()?.named("kubernetes");
     let is_own = |endpoint: &Value| endpoint["addresses"][0] == address;
     loop {
-        let mut slice = client.get(&path).await.ok()?;
-        let endpoints = slice.get_mut("endpoints")?.as_array_mut()?;
-        if !endpoints.iter().any(is_own) {
-            return (!endpoints.is_empty()).then_some(Servers::Others);
+        match client.get(&path).await {
+            Ok(mut slice) => {
+                let endpoints = slice.get_mut("endpoints")?.as_array_mut()?;
+                let is_listed = endpoints.iter().any(is_own);
+                endpoints.retain(|endpoint| !is_own(endpoint));
+                let has_others = !endpoints.is_empty();
+                *servers =
+                    if has_others { Some(Servers::Others) } else { is_listed.then_some(Servers::OnlyThis) };
+                if !(is_listed && has_others) {
+                    return Some(());
+                }
+                // An API server may have written first. The next round shows whether the address is out.
+                let _ = client.replace(&slice).await;
+            }
+            // A server that does not respond at all is not waited for.
+            Err(_) if servers.is_none() => return None,
+            Err(_) => {}
         }
-        endpoints.retain(|endpoint| !is_own(endpoint));
-        if endpoints.is_empty() {
-            return Some(Servers::OnlyThis);
-        }
-        client.replace(&slice).await.ok()?;
         sleep(delay).await;
     }
 }
@@ -122,7 +134,8 @@ mod tests {
             (200, slice(found.next().unwrap()))
         });
         let client = Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
-        let servers = leave(&client, "10.0.0.1", Duration::ZERO).await;
+        let mut servers = None;
+        leave(&client, "10.0.0.1", Duration::ZERO, &mut servers).await;
         (servers, written.lock().unwrap().clone())
     }
 
@@ -142,6 +155,28 @@ mod tests {
         assert_eq!(leave_from(&[&["10.0.0.1"]]).await, (Some(Servers::OnlyThis), vec![]));
         assert_eq!(leave_from(&[&["10.0.0.2"]]).await, (Some(Servers::Others), vec![]));
         assert_eq!(leave_from(&[&[]]).await, (None, vec![]));
+    }
+
+    #[tokio::test]
+    async fn other_servers_stay_known_while_the_address_cannot_be_taken_out() {
+        let writes = Arc::new(Mutex::new(0));
+        let counted = Arc::clone(&writes);
+        let api = Api::reading(move |request, _| {
+            if request.starts_with("PUT") {
+                *counted.lock().unwrap() += 1;
+                return (409, json!({ "kind": "Status", "code": 409, "reason": "Conflict" }));
+            }
+            (200, slice(&["10.0.0.1", "10.0.0.2"]))
+        });
+        let client = Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
+        let mut servers = None;
+        {
+            let mut leaving = std::pin::pin!(leave(&client, "10.0.0.1", Duration::ZERO, &mut servers));
+            while *writes.lock().unwrap() < 3 {
+                assert!(timeout(Duration::from_millis(10), &mut leaving).await.is_err(), "it keeps trying");
+            }
+        }
+        assert_eq!(servers, Some(Servers::Others));
     }
 
     #[tokio::test]
