@@ -56,7 +56,7 @@ pub async fn drain_node(context: Context<'_>, request: &DrainRequest) -> Result<
     let DrainRequest { node, losses, limit, is_temporary, .. } = request;
     let reason = is_temporary.then_some("drain");
     let drain = Drain { node: node.clone(), reason, losses: *losses, limit: *limit };
-    let done = drain::perform(&client, &drain, context.reporter).await;
+    let done = drain::perform(context, &client, &drain).await;
     done.map_err(|source| NodeError::Change { step: "drain".into(), source })
 }
 

@@ -1,10 +1,82 @@
 //! The requests about Node objects.
 
+use cluster::kube::{ApiError, ObjectPath};
 use host::failed_reads::AfterFailedRead;
+use kubeadm::actions::node::drain::forecast::{DrainForecast, PlannedDrains, foresee};
+use kubeadm::actions::node::drain::{closed_for, is_down, leftovers};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::uncordon_node;
+use super::{NodeError, administrator, uncordon_node};
 use crate::protocol::{Agent, Refusal, Request};
+
+/// Says what would block the drains of a run, or be lost by them.
+#[derive(Serialize, Deserialize)]
+pub struct ForeseeDrains(pub PlannedDrains);
+
+impl Request for ForeseeDrains {
+    type Answer = DrainForecast;
+    const NAME: &str = "foreseeDrains";
+    const DOING: &str = "looking at Pods, budgets and volumes";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let client = administrator(agent.context, None).await?;
+        let failed = |source| NodeError::Api { context: "cannot list them".into(), source };
+        Ok(foresee(&client, &self.0).await.map_err(failed)?)
+    }
+}
+
+/// Says whether a node is in service.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveNodeService {
+    pub node: String,
+}
+
+/// Whether a node is in service.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct NodeService {
+    /// The node's kubelet does not report, or cannot run Pods.
+    pub is_down: bool,
+    /// Kubewright has cordoned the node.
+    pub is_cordoned_by_us: bool,
+    /// If the node is down: the Pods that a drain should move, for [`StopLeftoverPods`].
+    pub leftovers: Vec<Value>,
+}
+
+impl Request for ObserveNodeService {
+    type Answer = NodeService;
+    const NAME: &str = "nodeService";
+    const DOING: &str = "looking at a node";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let client = administrator(agent.context, None).await?;
+        let failed =
+            |source| NodeError::Api { context: format!("cannot look up node {}", self.node), source };
+        let nodes = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).map_err(failed)?;
+        let node = client.find(&nodes.named(&self.node)).await.map_err(failed)?.unwrap_or_default();
+        let is_down = is_down(&node);
+        let leftovers = if is_down { leftovers::list(&client, &self.node).await? } else { Vec::new() };
+        Ok(NodeService { is_down, is_cordoned_by_us: closed_for(&node).is_some(), leftovers })
+    }
+}
+
+/// Stops this host's kubelet, and the Pods that it could not end. The answer is whether the container runtime works.
+#[derive(Serialize, Deserialize)]
+pub struct StopLeftoverPods {
+    pub pods: Vec<Value>,
+}
+
+impl Request for StopLeftoverPods {
+    type Answer = bool;
+    const NAME: &str = "stopLeftoverPods";
+    const DOING: &str = "stopping the Pods of a dead kubelet";
+    const AFTER_FAILED_READ: AfterFailedRead = AfterFailedRead::Continue;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(leftovers::stop(agent.context.host, &self.pods).await?)
+    }
+}
 
 /// Uncordons a node, if this program cordoned it.
 #[derive(Serialize, Deserialize)]

@@ -58,7 +58,7 @@ impl Act for NodeChange {
         match self {
             Self::Drain(wanted) => {
                 let client = run.api.administrator(host).await?;
-                drain::perform(&client, wanted, context.reporter).await
+                drain::perform(context, &client, wanted).await
             }
             Self::Reopen { node } => {
                 let client = run.api.administrator(host).await?;

@@ -74,6 +74,12 @@ impl KnownRuntime {
         OTHERS.into_iter().chain([&CONTAINERD]).find(|runtime| runtime.name == name)
     }
 
+    /// The runtime whose service gives its name to this socket. It need not respond.
+    pub(super) fn of_socket(cri_socket: &str) -> Option<&'static Self> {
+        let is_named = |runtime: &&Self| runtime.services.iter().any(|service| cri_socket.contains(service));
+        OTHERS.into_iter().chain([&CONTAINERD]).find(is_named)
+    }
+
     /// The runtime at an endpoint; `None` if Kubewright does not know it.
     pub async fn on(endpoint: &str) -> Result<Option<&'static Self>, cri::Error> {
         let runtime = Runtime::connect(endpoint, Limits::default()).await?;

@@ -15,7 +15,6 @@ mod hosts;
 mod ipvs;
 pub(super) mod manifests;
 mod nodes;
-mod selector;
 mod space;
 pub(super) mod this_host;
 mod webhooks;

@@ -4,8 +4,8 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use serde_json::Value;
 
-use super::selector::selects;
 use super::{GateResult, Scene, UpgradeCheck, error, warning};
+use crate::observed::label_selector::selects;
 
 const KINDS: [&str; 2] = ["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"];
 

@@ -160,7 +160,7 @@ pub async fn begin(
         let _permit = Permit::take(context, Operation::Patch).await?;
         Outage::of(&Component::ALL).check(context).await?;
         let drain = Drain { node: this_node::name(context).await, reason: Some("patch"), losses, limit };
-        drain::perform(&client(context).await?, &drain, context.reporter).await?;
+        drain::perform(context, &client(context).await?, &drain).await?;
         let note = PatchNote {
             order: order.clone(),
             progress: PatchProgress { began: context.clock.now(), stage: Stage::Updating },

@@ -8,7 +8,7 @@ use cluster::api::endpoint::local_url;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::{Client, Deadline, ObjectPath, Poll};
 use host::action::Action;
-use host::service::ServiceAction;
+use host::service::{ServiceAction, is_active};
 use host::{Diagnostic, HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::{Disruption, Outage};
@@ -91,6 +91,10 @@ async fn carry_out(context: Context<'_>, note: &mut PatchNote) -> Result<(), Pat
         return Err(PatchError::NotRebooted);
     }
     note.reach(context, Stage::Returning)?;
+    // A kubelet that was stopped before the patch would never report the node as Ready.
+    if !is_active(host, KUBELET)? {
+        host.service(ServiceAction::Start, KUBELET)?;
+    }
     let (node, minutes) = (this_node::name(context).await, RETURN_TIMEOUT.as_secs() / 60);
     let works = Poll::patient()
         .retry(Deadline::after(RETURN_TIMEOUT), async || require_return(context, note, &node).await);

@@ -1,0 +1,149 @@
+//! Cordons and uncordons a node, and distinguishes Kubewright's cordon from that of others.
+
+use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
+use serde_json::{Value, json};
+
+use super::{Drain, node_path};
+use crate::Reporter;
+use crate::actions::error::ChangeError;
+use crate::context::event::Notice;
+use crate::context::event::node::NodeNotice;
+
+/// The annotation that says that Kubewright cordoned a node, and why. Kubewright uncordons only such nodes.
+const CLOSED_FOR: &str = "kubewright.dev/closed-for";
+
+/// Uncordons a node, if Kubewright cordoned it.
+pub async fn reopen(
+    client: &Client,
+    node: &str,
+    deadline: Deadline<'_>,
+    reporter: &dyn Reporter,
+) -> Result<(), ChangeError> {
+    let path = node_path(node)?;
+    let open = async |client: &Client| open(client, &path).await;
+    let opened = client.persist(deadline, Poll::shared(), ApiError::is_final, open).await;
+    if opened.map_err(ChangeError::api(format!("cannot uncordon node {node}")))? {
+        reporter.event(&Notice::from(NodeNotice::Opened(node.to_owned())).into());
+    }
+    Ok(())
+}
+
+async fn open(client: &Client, path: &ObjectPath) -> Result<bool, ApiError> {
+    if closed_for(&client.get(path).await?).is_none() {
+        return Ok(false);
+    }
+    let patch = json!({
+        "metadata": { "annotations": { CLOSED_FOR: null } },
+        "spec": { "unschedulable": null },
+    });
+    client.patch_strategic(path, &patch).await.map(|_| true)
+}
+
+/// Cordons a node. Returns `false` if somebody else had cordoned it already.
+pub(super) async fn close(
+    client: &Client,
+    wanted: &Drain,
+    deadline: Deadline<'_>,
+) -> Result<bool, ChangeError> {
+    let path = node_path(&wanted.node)?;
+    let close = async |client: &Client| {
+        let node = client.get(&path).await?;
+        let is_ours = closed_for(&node).is_some();
+        // A drain without a reason drops the annotation, so that the node stays cordoned.
+        if is_closed(&node) && (wanted.reason.is_some() || !is_ours) {
+            return Ok(is_ours);
+        }
+        let patch = json!({
+            "metadata": { "annotations": { CLOSED_FOR: wanted.reason } },
+            "spec": { "unschedulable": true },
+        });
+        client.patch_strategic(&path, &patch).await.map(|_| true)
+    };
+    let closed = client.persist(deadline, Poll::shared(), ApiError::is_final, close).await;
+    closed.map_err(ChangeError::api(format!("cannot cordon node {}", wanted.node)))
+}
+
+/// Why Kubewright cordoned a node; `None` if it did not.
+///
+/// Uncordoning by other means leaves the annotation behind. `managedFields` shows who set a field last: if Kubewright
+/// cordoned the node, `unschedulable` and the annotation are in the same entry.
+pub fn closed_for(node: &Value) -> Option<&str> {
+    let reason = node.pointer("/metadata/annotations")?.get(CLOSED_FOR)?.as_str()?;
+    let managers = node.pointer("/metadata/managedFields").and_then(Value::as_array);
+    let annotation = format!("f:{CLOSED_FOR}");
+    let is_ours = managers.into_iter().flatten().map(|manager| &manager["fieldsV1"]).any(|fields| {
+        fields["f:metadata"]["f:annotations"].get(&annotation).is_some()
+            && fields["f:spec"].get("f:unschedulable").is_some()
+    });
+    (is_closed(node) && is_ours).then_some(reason)
+}
+
+fn is_closed(node: &Value) -> bool {
+    node["spec"]["unschedulable"] == true
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::kube::Connection;
+
+    use super::super::{API_TIMEOUT, Losses};
+    use super::*;
+    use crate::testbed::Testbed;
+    use crate::testbed::api::Api;
+    use crate::testbed::fake_host::FakeHost;
+
+    /// A node with the annotation, and with these `managedFields` entries.
+    fn node(is_closed: bool, entries: &[&[&str]]) -> Value {
+        let entry = |fields: &&[&str]| {
+            let mut entry = json!({ "f:metadata": { "f:annotations": {} }, "f:spec": {} });
+            for field in *fields {
+                let of = if *field == CLOSED_FOR { "/f:metadata/f:annotations" } else { "/f:spec" };
+                entry.pointer_mut(of).unwrap()[format!("f:{field}")] = json!({});
+            }
+            json!({ "fieldsV1": entry })
+        };
+        let managers: Vec<_> = entries.iter().map(entry).collect();
+        let annotations = json!({ CLOSED_FOR: "upgrade" });
+        json!({
+            "metadata": { "annotations": annotations, "managedFields": managers },
+            "spec": { "unschedulable": is_closed },
+        })
+    }
+
+    #[test]
+    fn a_cordon_of_somebody_else_is_not_ours() {
+        let check = |node: Value, expected: bool| assert_eq!(closed_for(&node).is_some(), expected, "{node}");
+        check(node(true, &[&["taints"], &[CLOSED_FOR, "unschedulable"]]), true);
+        check(node(false, &[&[CLOSED_FOR]]), false);
+        check(node(true, &[&[CLOSED_FOR], &["unschedulable"]]), false);
+    }
+
+    #[test]
+    fn what_somebody_drains_stays_closed() {
+        let check = |reason: Option<&'static str>, node: Value, expected: Option<Value>| {
+            let (sender, sent) = std::sync::mpsc::channel();
+            let api = Api::reading(move |request, body| {
+                if request.starts_with("PATCH") {
+                    sender.send(body.clone()).unwrap();
+                }
+                (200, node.clone())
+            });
+            let wanted = Drain { node: "a".into(), reason, losses: Losses::default(), limit: API_TIMEOUT };
+            let (closed, _) = Testbed::new(FakeHost::ready()).run(async |_| {
+                let client =
+                    Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
+                close(&client, &wanted, Deadline::after(API_TIMEOUT)).await
+            });
+            assert!(closed.is_ok());
+            assert_eq!(
+                sent.try_recv().ok().map(|patch| patch["metadata"]["annotations"][CLOSED_FOR].clone()),
+                expected
+            );
+        };
+        let ours = || node(true, &[&[CLOSED_FOR, "unschedulable"]]);
+        check(None, ours(), Some(Value::Null));
+        check(Some("upgrade"), ours(), None);
+        check(None, json!({ "spec": { "unschedulable": true } }), None);
+        check(Some("upgrade"), json!({}), Some(json!("upgrade")));
+    }
+}

@@ -1,0 +1,272 @@
+//! Foresees the drains of a whole run: what would block them, and what they would lose. Changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster::kube::{ApiError, Client, ObjectPath};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::budgets::Budgets;
+use super::fate::{Fate, Loss, Losses, fate, losses_of};
+use super::{closed_for, is_down, local_volumes, name_of};
+use crate::observed::node_object::controller;
+
+/// The drains and removals of a run.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct PlannedDrains {
+    /// The nodes that are drained.
+    pub drained: BTreeSet<String>,
+    /// The nodes that leave the cluster for good, with or without a drain.
+    pub leaving: BTreeSet<String>,
+    /// What the user allows the drains to destroy.
+    pub losses: Losses,
+}
+
+/// What the drains would meet, if they began now.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DrainForecast {
+    /// The gravest come first.
+    pub findings: Vec<DrainFinding>,
+    /// The nodes whose drain an earlier run has begun.
+    pub begun: BTreeSet<String>,
+}
+
+/// A Pod or a volume that matters to a drain.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct DrainFinding {
+    /// What follows for the run.
+    pub effect: DrainEffect,
+    /// Why the Pod or volume matters.
+    pub concern: Concern,
+    /// `None` for a Pod that has no node yet.
+    pub node: Option<String>,
+    /// A sentence that names the Pod or volume.
+    pub message: String,
+}
+
+/// What follows from a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum DrainEffect {
+    /// The drain is certain to fail.
+    Blocks,
+    /// The run continues, and the data or the Pod is lost.
+    Loses,
+    /// The drain fails, unless the cause ends in time.
+    MayBlock,
+}
+
+/// The cause of a finding.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Concern {
+    /// A PersistentVolume is bound to a node that leaves.
+    LocalVolume,
+    /// A PodDisruptionBudget requires all of its Pods.
+    UnmeetableBudget { namespace: String, name: String },
+    /// The API server evicts no Pod that several budgets select.
+    SeveralBudgets { namespace: String, names: Vec<String> },
+    /// A PodDisruptionBudget allows no eviction for now.
+    ExhaustedBudget { namespace: String, name: String },
+    /// A Pod has no controller.
+    Unmanaged,
+    /// A Pod has an `emptyDir` volume.
+    EmptyDir,
+}
+
+/// Reads the Nodes, budgets, Pods and volumes of the cluster once, page by page.
+pub async fn foresee(client: &Client, planned: &PlannedDrains) -> Result<DrainForecast, ApiError> {
+    let (mut forecast, mut nodes) = (DrainForecast::default(), 0_usize);
+    let (mut down, mut leaving) = (BTreeSet::new(), BTreeMap::new());
+    let note_node = |node: Value| {
+        let name = node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
+        nodes += 1;
+        if planned.leaving.contains(&name) {
+            let host_name = node["metadata"]["labels"]["kubernetes.io/hostname"].as_str().unwrap_or(&name);
+            leaving.extend([host_name, name.as_str()].map(|alias| (alias.to_owned(), name.clone())));
+        }
+        down.extend(is_down(&node).then(|| name.clone()));
+        forecast.begun.extend(closed_for(&node).map(|_| name));
+    };
+    client.for_each(&ObjectPath::collection("v1", "Node", "")?, note_node).await?;
+    if !planned.drained.is_empty() {
+        forecast.findings = of_pods(client, planned, &down).await?;
+    }
+    // The only node keeps the Pods that cannot be evicted.
+    forecast.findings.retain(|finding| nodes != 1 || finding.effect == DrainEffect::Loses);
+    if !leaving.is_empty() {
+        let volumes = ObjectPath::collection("v1", "PersistentVolume", "")?;
+        forecast
+            .findings
+            .extend(client.summarize(&volumes, None, |volume| of_volume(&volume, &leaving)).await?);
+    }
+    forecast.findings.sort();
+    Ok(forecast)
+}
+
+/// An evicted Pod may move to a node that is drained later. It passes there as it did at first, so only its present node counts.
+async fn of_pods(
+    client: &Client,
+    planned: &PlannedDrains,
+    down: &BTreeSet<String>,
+) -> Result<Vec<DrainFinding>, ApiError> {
+    let mut budgets = Budgets::default();
+    let path = ObjectPath::collection("policy/v1", "PodDisruptionBudget", "")?;
+    client.scan(&path, None, |budget| budgets.add(&budget)).await?;
+    let (mut findings, mut guarded) = (Vec::new(), Vec::new());
+    let note_pod = |pod: Value| {
+        let (node, summary) = (pod["spec"]["nodeName"].as_str(), budgets.count(&pod));
+        let (fate, is_elsewhere) =
+            (fate(&pod, planned.losses), node.is_some_and(|it| !planned.drained.contains(it)));
+        if fate == Fate::Stays || is_elsewhere {
+            return;
+        }
+        findings.extend(losses_of(&pod).iter().filter_map(|loss| of_loss(&pod, node, loss, planned.losses)));
+        guarded.extend(node.zip(summary).map(|(node, summary)| (node.to_owned(), name_of(&pod), summary)));
+    };
+    client.scan(&ObjectPath::collection("v1", "Pod", "")?, None, note_pod).await?;
+    for (node, pod, summary) in guarded {
+        let Some((concern, is_lasting)) = budgets.obstacle(&summary) else { continue };
+        // The drain of a node that is down waits for no Pod that is not ready.
+        if down.contains(&node) && !summary.is_ready {
+            continue;
+        }
+        let effect = if is_lasting { DrainEffect::Blocks } else { DrainEffect::MayBlock };
+        let message = match &concern {
+            Concern::UnmeetableBudget { name, .. } => {
+                format!("Pod {pod} has the PodDisruptionBudget {name}, which can never allow an eviction")
+            }
+            Concern::ExhaustedBudget { name, .. } => {
+                format!("Pod {pod} has the PodDisruptionBudget {name}, which allows no eviction for now")
+            }
+            Concern::SeveralBudgets { names, .. } => {
+                format!(
+                    "Pod {pod} cannot be evicted, because it has several PodDisruptionBudgets: {}",
+                    names.join(", ")
+                )
+            }
+            Concern::LocalVolume | Concern::Unmanaged | Concern::EmptyDir => continue,
+        };
+        findings.push(DrainFinding { effect, concern, node: Some(node), message });
+    }
+    Ok(findings)
+}
+
+fn of_loss(pod: &Value, node: Option<&str>, loss: &Loss, losses: Losses) -> Option<DrainFinding> {
+    let is_of_job = controller(pod).is_some_and(|owner| owner["kind"] == "Job");
+    let (effect, remark) = match node {
+        None if losses.allow(loss) => return None,
+        None => (DrainEffect::MayBlock, ", and may start on a node before its drain"),
+        Some(_) if losses.allow(loss) => (DrainEffect::Loses, ""),
+        Some(_) if is_of_job => (DrainEffect::MayBlock, " until its Job ends"),
+        Some(_) => (DrainEffect::Blocks, ""),
+    };
+    let concern = if *loss == Loss::Unmanaged { Concern::Unmanaged } else { Concern::EmptyDir };
+    let message = format!("Pod {} {loss}{remark}", name_of(pod));
+    Some(DrainFinding { effect, concern, node: node.map(str::to_owned), message })
+}
+
+fn of_volume(volume: &Value, leaving: &BTreeMap<String, String>) -> Option<DrainFinding> {
+    let node = local_volumes::holder(volume, leaving)?;
+    let text = |pointer: &str| volume.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    let message = format!(
+        "the local PersistentVolume {} of the claim {}/{} leaves the cluster with the node",
+        text("/metadata/name"),
+        text("/spec/claimRef/namespace"),
+        text("/spec/claimRef/name")
+    );
+    Some(DrainFinding {
+        effect: DrainEffect::Loses,
+        concern: Concern::LocalVolume,
+        node: Some(node.clone()),
+        message,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::DrainEffect::{Blocks, Loses, MayBlock};
+    use super::*;
+    use crate::testbed::Testbed;
+    use crate::testbed::api::Api;
+    use crate::testbed::fake_host::FakeHost;
+
+    const TWO_NODES: &[&str] = &["True", "True"];
+
+    fn ready(status: &str) -> Value {
+        json!({ "phase": "Running", "conditions": [{ "type": "Ready", "status": status }] })
+    }
+
+    fn with(mut object: Value, part: &str, field: &str, value: Value) -> Value {
+        object[part][field] = value;
+        object
+    }
+
+    /// A ready Pod on the node `w0`.
+    fn pod(controller: &str) -> Value {
+        let owners = json!([{ "kind": controller, "uid": "c", "controller": !controller.is_empty() }]);
+        let metadata =
+            json!({ "name": "p", "namespace": "n", "labels": { "app": "a" }, "ownerReferences": owners });
+        json!({ "metadata": metadata, "spec": { "nodeName": "w0" }, "status": ready("True") })
+    }
+
+    fn budget(name: &str, expected: u8, desired: u8, allowed: u8) -> Value {
+        json!({
+            "metadata": { "name": name, "namespace": "n" },
+            "spec": { "selector": { "matchLabels": { "app": "a" } } },
+            "status": { "expectedPods": expected, "desiredHealthy": desired, "disruptionsAllowed": allowed },
+        })
+    }
+
+    /// Foresees the drain of `w0`, the first of the nodes with these states.
+    fn effects(nodes: &[&str], pods: &[&Value], budgets: &[Value], losses: Losses) -> Vec<DrainEffect> {
+        let node = |(number, status): (usize, &&str)| json!({ "metadata": { "name": format!("w{number}") }, "status": ready(status) });
+        let nodes = Vec::from_iter(nodes.iter().enumerate().map(node));
+        let lists =
+            [("/nodes", json!(nodes)), ("/pods", json!(pods)), ("/poddisruptionbudgets", json!(budgets))];
+        let api = Api::start(move |request| {
+            (200, json!({ "items": lists.iter().find(|(path, _)| request.contains(path)).unwrap().1 }))
+        });
+        let planned = PlannedDrains { drained: ["w0".to_owned()].into(), losses, ..PlannedDrains::default() };
+        let (forecast, _) =
+            Testbed::new(FakeHost::ready()).run(async |_| foresee(&api.client().await, &planned).await);
+        forecast.unwrap().findings.iter().map(|finding| finding.effect).collect()
+    }
+
+    #[test]
+    fn a_loss_blocks_unless_it_is_allowed_or_may_end() {
+        let with_data = |kind| with(pod(kind), "spec", "volumes", json!([{ "name": "v", "emptyDir": {} }]));
+        let on = |node: Value| with(with_data("ReplicaSet"), "spec", "nodeName", node);
+        let of = |pod: Value| effects(TWO_NODES, &[&pod], &[], Losses::default());
+        assert_eq!(of(with_data("")), [Blocks, Blocks]);
+        assert_eq!([of(with_data("Job")), of(on(Value::Null))], [[MayBlock], [MayBlock]]);
+        assert!([pod("ReplicaSet"), with_data("DaemonSet"), on(json!("w1"))].map(of).concat().is_empty());
+        let data = Losses { local_data: true, unmanaged: false };
+        assert_eq!(effects(TWO_NODES, &[&with_data("")], &[], data), [Blocks, Loses]);
+        assert_eq!(effects(&["True"], &[&with_data("")], &[budget("b", 1, 1, 0)], data), [Loses]);
+    }
+
+    #[test]
+    fn only_a_budget_that_cannot_yield_blocks() {
+        let (web, never) = (pod("ReplicaSet"), || budget("b", 1, 1, 0));
+        let of = |pods: &[&Value], budgets: &[Value]| effects(TWO_NODES, pods, budgets, Losses::default());
+        assert_eq!(of(&[&web], &[never()]), [Blocks]);
+        assert_eq!(of(&[&web], &[budget("b", 2, 1, 1), budget("c", 2, 1, 1)]), [Blocks]);
+        assert_eq!(of(&[&web], &[budget("b", 2, 1, 0)]), [MayBlock]);
+        assert_eq!(of(&[&web], &[budget("b", 2, 1, 1)]), []);
+        assert_eq!(of(&[&web], &[with(never(), "spec", "selector", Value::Null)]), []);
+        // Operators of storage and databases react to the cordon.
+        assert_eq!(of(&[&pod("InstanceManager")], &[never()]), [MayBlock]);
+        assert_eq!(of(&[&web], &[with(never(), "metadata", "ownerReferences", json!([{}]))]), [MayBlock]);
+        assert_eq!(of(&[&web, &with(web.clone(), "metadata", "labels", json!({}))], &[never()]), [MayBlock]);
+
+        let unready = with(web.clone(), "status", "conditions", json!([]));
+        assert_eq!(of(&[&unready], &[never()]), [Blocks]);
+        assert_eq!(
+            of(&[&unready], &[with(never(), "spec", "unhealthyPodEvictionPolicy", json!("AlwaysAllow"))]),
+            []
+        );
+        assert_eq!(effects(&["Unknown", "True"], &[&unready], &[never()], Losses::default()), []);
+    }
+}
