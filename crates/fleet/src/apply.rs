@@ -14,7 +14,6 @@ use lifecycle::agent::reach::{Port, Protocol, Reach, Target};
 use lifecycle::agent::requests::{InviteHost, ObserveFacts, ProbeTargets, WithdrawInvitation};
 use lifecycle::endpoint::proxy::PORT;
 use lifecycle::endpoint::proxy::shutdown_delay_for;
-use lifecycle::node::requests::UncordonNode;
 use lifecycle::protocol::Invitation;
 use lifecycle::settings::features::requests::LinkApiServerFiles;
 use lifecycle::settings::own_settings::Phase;
@@ -26,7 +25,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::FleetError;
-use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection};
+use crate::connection::Connection;
 use crate::file::endpoint::is_same_address;
 use crate::file::{Endpoint, HostSpec, Role, add_argument};
 use crate::hosts::Fleet;
@@ -232,51 +231,15 @@ impl Fleet<'_> {
         self.file.hardened.then_some("--hardened")
     }
 
-    /// Resets the host and removes its node from the cluster.
-    pub(crate) fn remove(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
-        site.operate(&["reset", "--yes"], &[])?;
-        self.stop_proxy(site)?;
-        member.ask(&["node", "remove", &site.host.name, "--stopped"], &[]).map(drop)
-    }
-
     /// Resets the host, even if etcd loses its quorum.
     pub(crate) fn reset(&self, site: Site<'_>) -> Result<(), FleetError> {
         site.operate(&["reset", "--yes", "--allow-quorum-loss"], &[])?;
         self.stop_proxy(site)
     }
 
-    fn stop_proxy(&self, site: Site<'_>) -> Result<(), FleetError> {
+    pub(crate) fn stop_proxy(&self, site: Site<'_>) -> Result<(), FleetError> {
         let is_ours = self.file.endpoint.as_ref().is_some_and(|endpoint| endpoint.is_on(site.host));
         if is_ours { site.connection.ask(&["endpoint", "proxy", "stop"], &[]).map(drop) } else { Ok(()) }
-    }
-
-    /// Drains a node. If the drain fails, uncordons the node again.
-    pub(crate) fn drain(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
-        let (losses, node) = (&self.file.drain, &site.host.name);
-        let timeout = losses.timeout.map(|timeout| format!("--timeout={timeout}"));
-        let words = ["node", "drain", node, "--temporary"].into_iter();
-        let words = words.chain(losses.allowed()).chain(timeout.as_deref());
-        // The command may print nothing for as long as the drain timeout of the cluster file.
-        let silence_timeout =
-            COMMAND_SILENCE_TIMEOUT + losses.timeout.map_or(Duration::ZERO, |timeout| timeout.or_zero());
-        let drained =
-            member.operate_with_timeout(silence_timeout, &words.collect::<Vec<_>>(), &[], site.event);
-        let Err(error) = drained else { return Ok(()) };
-        let uncordoned = member.query(&UncordonNode { node: node.clone() });
-        Err(match error {
-            FleetError::Command { host, command, reason, help } if uncordoned.is_err() => {
-                FleetError::Command {
-                    host,
-                    command,
-                    reason: format!("{reason}; {node} could not be uncordoned either"),
-                    help,
-                }
-            }
-            FleetError::Command { reason, help, .. } => {
-                FleetError::Undrained { host: node.clone(), reason, help }
-            }
-            other => other,
-        })
     }
 
     /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the cluster file.

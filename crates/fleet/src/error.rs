@@ -3,11 +3,14 @@
 use std::io;
 use std::path::PathBuf;
 
+use cluster::api::schema::GoDuration;
 use host::diagnostic::{ExitStatus, Fault};
 use host::{Code, Explain, HostError};
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::config_file::ConfigFileError;
 use thiserror::Error;
+
+use crate::advice::concerns_only_file;
 
 /// Why a cluster could not be brought in line with its cluster file.
 #[derive(Debug, Error)]
@@ -19,6 +22,14 @@ pub enum FleetError {
         path: PathBuf,
         /// All faults that were found in the file.
         faults: Vec<Fault>,
+    },
+    /// Secret files of the field `backup` are needed, and this machine lacks them. Nothing was changed.
+    #[error("files that the field backup names do not exist")]
+    MissingBackupFiles {
+        /// The files, each with what needs it.
+        faults: Vec<Fault>,
+        /// Where to get them.
+        help: String,
     },
     /// A local file cannot be read.
     #[error("cannot read {path}")]
@@ -53,7 +64,7 @@ pub enum FleetError {
     Unreachable {
         /// The hosts, each with its reason.
         faults: Vec<Fault>,
-        /// The help of the first error that has one.
+        /// The help of all errors that have one.
         help: Option<String>,
     },
     /// A command on a host has failed.
@@ -77,6 +88,24 @@ pub enum FleetError {
         reason: String,
         /// The help that the drain command gave.
         help: Option<String>,
+    },
+    /// A drain of the plan is certain to fail. Nothing was changed.
+    #[error("some nodes cannot be drained, so the run does not begin")]
+    DrainBlocked {
+        /// The Pods that are in the way, each with its node.
+        faults: Vec<Fault>,
+        /// What to put into the cluster file, or to do.
+        help: String,
+    },
+    /// The command of `drain.waitFor` has not succeeded in time.
+    #[error("{host} is not drained, because drain.waitFor has not succeeded within {timeout}: {reason}")]
+    WaitTimedOut {
+        /// The name of the host in the cluster file.
+        host: String,
+        /// The value of `drain.timeout`.
+        timeout: GoDuration,
+        /// The end of the command's last output.
+        reason: String,
     },
     /// The run has finished, but some hosts do not match the cluster file.
     #[error("{} of {all} hosts are not what the file says: {}", hosts.len(), hosts.join(", "))]
@@ -178,6 +207,29 @@ impl FleetError {
         Self::Manifests { faults: vec![Fault { place: Some(entry.into()), message, suggestion: None }] }
     }
 
+    /// The help of several errors, one on each line. Hosts that have the same help share a line.
+    pub fn help_of_all<'a>(errors: impl IntoIterator<Item = &'a Self>) -> Option<String> {
+        let mut all: Vec<(String, bool, Vec<&str>)> = Vec::new();
+        for error in errors {
+            let (help, is_on_host, host) = match error {
+                Self::Command { host, help, .. } => (help.clone(), true, Some(host.as_str())),
+                Self::Undrained { host, help, .. } => (help.clone(), false, Some(host.as_str())),
+                other => (other.help(), false, None),
+            };
+            let Some(help) = help else { continue };
+            match all.iter_mut().find(|known| known.0 == help && known.1 == is_on_host) {
+                Some((_, _, hosts)) => hosts.extend(host),
+                None => all.push((help, is_on_host, Vec::from_iter(host))),
+            }
+        }
+        let line = |(help, is_on_host, hosts): (String, bool, Vec<&str>)| match hosts.join(", ") {
+            hosts if hosts.is_empty() => help,
+            hosts if is_on_host => help_of_hosts(&hosts, &help),
+            hosts => format!("for {hosts}: {help}"),
+        };
+        (!all.is_empty()).then(|| all.into_iter().map(line).collect::<Vec<_>>().join("\n"))
+    }
+
     /// Combines the errors of several hosts into one. A single error is returned unchanged, and so is one
     /// that concerns this machine, because it explains the others.
     pub fn join(mut errors: Vec<Self>) -> Option<Self> {
@@ -188,7 +240,7 @@ impl FleetError {
         if errors.len() < 2 {
             return errors.pop();
         }
-        let help = errors.iter().find_map(Explain::help);
+        let help = Self::help_of_all(&errors);
         let faults = errors.into_iter().flat_map(|error| match error {
             Self::Unreachable { faults, .. } => faults,
             Self::Command { host, command, reason, .. } => {
@@ -199,6 +251,11 @@ impl FleetError {
         });
         Some(Self::Unreachable { faults: faults.collect(), help })
     }
+}
+
+/// Says where the help of hosts is followed. On this machine, the same command could harm another node.
+fn help_of_hosts(hosts: &str, help: &str) -> String {
+    if concerns_only_file(help) { format!("for {hosts}: {help}") } else { format!("on {hosts}: {help}") }
 }
 
 impl Explain for FleetError {
@@ -215,12 +272,14 @@ impl Explain for FleetError {
         Code(match self {
             Self::Host(_) | Self::Write(_) | Self::Bundle(_) => return self.inner_code(),
             Self::Usage { .. } => "cluster.usage",
-            Self::File { .. } => "cluster.file",
+            Self::File { .. } | Self::MissingBackupFiles { .. } => "cluster.file",
             Self::Read { .. } => "cluster.read",
             Self::NoClient(_) => "cluster.no-ssh",
             Self::Unreachable { .. } => "cluster.unreachable",
             Self::Command { .. } => "cluster.command",
             Self::Undrained { .. } => "cluster.undrained",
+            Self::DrainBlocked { .. } => "cluster.drain-blocked",
+            Self::WaitTimedOut { .. } => "cluster.wait-for",
             Self::Partly { .. } => "cluster.partly",
             Self::Provider { .. } | Self::Undelivered { .. } => "cluster.provider",
             Self::Busy { .. } => "cluster.busy",
@@ -251,13 +310,17 @@ impl Explain for FleetError {
             Self::Trial { .. } => {
                 "correct the KubeProxyConfiguration in the file, and run the command again".into()
             }
+            Self::DrainBlocked { help, .. } => help.clone(),
+            Self::WaitTimedOut { .. } => {
+                "fix the cause or raise drain.timeout, and run the command again: it does what is left".into()
+            }
             Self::NoClient(_) => "install the package openssh-client".into(),
             Self::Busy { .. } => "wait until that run has ended, then run the command again".into(),
             Self::Stale { .. } => {
                 "nothing was changed; look at the new plan, and run the command again".into()
             }
-            // The help of a host is meant for that host. On this machine, the same command could harm another node.
-            Self::Command { host, help, .. } => format!("on {host}: {}", help.as_ref()?),
+            Self::MissingBackupFiles { help, .. } => help.clone(),
+            Self::Command { host, help, .. } => help_of_hosts(host, help.as_ref()?),
             Self::Unreachable { help, .. } | Self::Undrained { help, .. } => return help.clone(),
             Self::Partly { .. } => {
                 "see above what is wrong with them, then run the command again: it does what is left".into()
@@ -268,7 +331,9 @@ impl Explain for FleetError {
     fn faults(&self) -> Vec<Fault> {
         match self {
             Self::File { faults, .. }
+            | Self::MissingBackupFiles { faults, .. }
             | Self::Unfit { faults }
+            | Self::DrainBlocked { faults, .. }
             | Self::Manifests { faults }
             | Self::NotWorking { faults, .. }
             | Self::Unreachable { faults, .. } => faults.clone(),
@@ -278,8 +343,13 @@ impl Explain for FleetError {
 
     fn exit_status(&self) -> ExitStatus {
         match self {
-            Self::File { .. } | Self::Manifests { .. } | Self::Usage { .. } => ExitStatus::Validation,
+            Self::File { .. }
+            | Self::MissingBackupFiles { .. }
+            | Self::Manifests { .. }
+            | Self::Usage { .. } => ExitStatus::Validation,
             Self::Unfit { .. } | Self::Stale { .. } => ExitStatus::Preflight,
+            Self::DrainBlocked { .. } => ExitStatus::Preflight,
+            Self::WaitTimedOut { .. } => ExitStatus::Deadline,
             Self::Busy { .. } => ExitStatus::Locked,
             Self::Refused { .. } => ExitStatus::Unsafe,
             Self::Partly { .. } | Self::Undelivered { .. } => ExitStatus::Partly,
@@ -312,5 +382,10 @@ mod tests {
         assert_eq!(failed("w1", None).help(), None);
         let both = FleetError::join(vec![failed("w1", None), failed("w2", advice)]).unwrap();
         assert_eq!(both.help().as_deref(), Some("on w2: run: kubewright reset"));
+        let field = Some("add `hardened: true` in the cluster file");
+        let all =
+            FleetError::join(vec![failed("w1", advice), failed("w2", field), failed("w3", advice)]).unwrap();
+        let lines = "on w1, w3: run: kubewright reset\nfor w2: add `hardened: true` in the cluster file";
+        assert_eq!(all.help().as_deref(), Some(lines));
     }
 }

@@ -5,6 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use host::parallel::in_parallel;
+use kubeadm::actions::node::drain::Losses;
 use lifecycle::agent::requests::LockHost;
 use lifecycle::maintenance::patch::{Order, Prospect, RETURN_TIMEOUT, Stage};
 use lifecycle::maintenance::requests::{BeginPatch, ForgetPatch, ObservePatchStage, PlanPatch};
@@ -75,7 +76,7 @@ impl Fleet<'_> {
     /// Starts the patch of a host that is drained, and follows it. `holder` describes this run, for the host's lock.
     pub(crate) fn maintain(&self, site: Site<'_>, order: &Order, holder: &str) -> Result<(), FleetError> {
         let host = site.connection;
-        let (local_data, unmanaged) = self.file.drain.losses();
+        let Losses { local_data, unmanaged } = self.file.drain.losses();
         host.query(&BeginPatch { order: order.clone(), local_data, unmanaged })?;
         let (mut seen, mut told) = (Instant::now(), None);
         loop {

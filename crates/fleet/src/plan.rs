@@ -1,5 +1,6 @@
 //! Plans the steps that bring the hosts in line with the cluster file. Has no side effects.
 
+mod backup_key;
 mod backups;
 mod changes;
 mod features;
@@ -26,10 +27,12 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::FleetError;
+use crate::drain::DrainOutlook;
 use crate::drift::{Difference, Kind};
 use crate::etcd_members::EtcdMembers;
 use crate::file::{ClusterFile, HostSpec, Role};
 use crate::manifests::ManifestChanges;
+use crate::off_workers::OffWorker;
 pub use crate::step::{Action, Step};
 pub use backups::{other_cluster, target, twin_of};
 use changes::Consequences;
@@ -56,6 +59,8 @@ pub struct FleetState {
     pub processors: BTreeMap<String, &'static str>,
     /// The hosts that are marked `absent` and are unreachable.
     pub silent: BTreeSet<String>,
+    /// The workers that are off.
+    pub off: Vec<OffWorker>,
     /// The nodes of the cluster. Empty if there is no cluster yet.
     pub nodes: Vec<KnownNode>,
     /// The etcd members, if an absent host may have left one behind.
@@ -107,6 +112,9 @@ pub struct Plan {
     /// The Kubernetes versions that all nodes are upgraded to after these steps, in order.
     #[serde(default)]
     pub then: Vec<String>,
+    /// The workers that are off. They have no steps, and were not compared with the file.
+    #[serde(default, rename = "leftOut")]
+    pub left_out: Vec<OffWorker>,
     /// Nodes of the cluster that the file does not name. They stay.
     #[serde(default)]
     pub unlisted: Vec<String>,
@@ -131,12 +139,18 @@ pub struct Plan {
     /// The field values that the cluster records as last applied after the steps.
     #[serde(skip)]
     pub remembered: BTreeMap<String, String>,
+    /// What the drains would meet.
+    #[serde(skip)]
+    pub drains: DrainOutlook,
     /// What the steps of `cluster patch` do.
     #[serde(skip)]
     pub patch: Option<lifecycle::maintenance::patch::Order>,
     /// Whether the cluster sends backups even if another instance has done so last.
     #[serde(skip)]
     pub takes_over: bool,
+    /// What it would mean to schedule backups with the file's key: see [`Plan::key_change`].
+    #[serde(skip)]
+    pub other_key: Option<Note>,
     /// The state of the hosts that the plan is based on.
     pub hosts: Vec<Basis>,
 }
@@ -354,7 +368,9 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let is_forgotten = |node: &&KnownNode| gone.contains(&node.name);
     let plan = Plan {
         patch: None,
+        drains: DrainOutlook::default(),
         takes_over: false,
+        other_key: None,
         forgotten: seen.nodes.iter().filter(is_forgotten).cloned().collect(),
         steps,
         member: view.member.map(|host| host.name.clone()),
@@ -367,6 +383,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
             .collect(),
         api_servers: view.api_servers(),
         then: Vec::new(),
+        left_out: seen.off.clone(),
         unlisted: view.unlisted(),
         windows: seen.nodes.iter().filter(|node| node.is_windows).map(|node| node.name.clone()).collect(),
         foreign: view.foreign(),
@@ -377,7 +394,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         remembered,
         hosts: seen.hosts.iter().map(|(name, (found, _))| Basis::of(name, found)).collect(),
     };
-    Ok(plan.mind_backups(file, seen))
+    plan.mind_backups(file, seen).mind_backup_key(file, seen)
 }
 
 /// Finds hosts that share an identity, as cloned machines do. A cluster would take them for one machine.

@@ -6,6 +6,7 @@ mod drained;
 mod endpoint;
 mod function;
 mod joins;
+mod kube_proxy;
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -19,6 +20,7 @@ use crate::FleetError;
 use crate::apply::Site;
 use crate::batches::Batches;
 use crate::connection::Connection;
+use crate::drain::DrainQueue;
 use crate::file::{HostSpec, Role};
 use crate::function_check::FormerFunction;
 use crate::hosts::Fleet;
@@ -89,6 +91,7 @@ struct Run<'a> {
     stand_in: Mutex<Option<String>>,
     /// What worked on the nodes before the run.
     former_function: FormerFunction,
+    drain_queue: DrainQueue,
 }
 
 impl Fleet<'_> {
@@ -102,6 +105,7 @@ impl Fleet<'_> {
             outcome: Mutex::default(),
             facts: OnceLock::new(),
             stand_in: Mutex::default(),
+            drain_queue: DrainQueue::default(),
             former_function: function::observe_before(self, order),
         };
         run.check_earlier_changes();
@@ -115,6 +119,7 @@ impl Fleet<'_> {
         run.drained(Action::UpgradeRuntime);
         run.each(Action::UpgradeCluster, 1);
         run.drained(Action::UpgradeNode);
+        run.finish_kube_proxy();
         run.each(Action::AddImages, PARALLEL_STEPS);
         run.drained(Action::ReplacePrograms);
         run.cautiously(Action::SetRegistries);
@@ -242,19 +247,19 @@ impl<'a> Run<'a> {
         connection.confirm_with(self.member())
     }
 
-    /// Records a failure. The run stops if a control-plane node or a trial has failed, if a node has stopped working, if another run has taken over, or if
-    /// `options.failures` is reached. Failed drains do not count towards that limit.
+    /// Records a failure. The run stops if a control-plane node or a trial has failed, if a node has stopped working, if another run has
+    /// taken over, if `drain.waitFor` has timed out, or if `options.failures` is reached. Failed drains do not count towards that limit.
     fn fail(&self, step: &Step, error: FleetError) {
         (self.order.on_event)(&step.host, HostEvent::Failed(&error));
         let is_worker = self.host(step).is_some_and(|host| host.role == Role::Worker);
         let mut outcome = self.outcome();
-        let has_stopped_working = matches!(error, FleetError::NotWorking { .. });
+        let concerns_all = matches!(error, FleetError::NotWorking { .. } | FleetError::WaitTimedOut { .. });
         outcome.failed.push((step.host.clone(), error));
         let is_failure = |(_, error): &&(String, FleetError)| !matches!(error, FleetError::Undrained { .. });
         let failures = outcome.failed.iter().filter(is_failure).count();
         outcome.is_cut_short |= outcome.is_replaced()
             || !is_worker
-            || has_stopped_working
+            || concerns_all
             || step.action.is_trial()
             || failures >= self.fleet.file.options.failures.map_or(1, usize::from);
     }

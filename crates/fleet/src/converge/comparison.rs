@@ -11,15 +11,19 @@ impl<O: Operator> Convergence<'_, O> {
     pub fn first_plan(&self, file: &ClusterFile) -> Result<(ClusterFile, Plan), O::Error> {
         let (stages, connected) = self.stages(file)?;
         let (stage, then) = stages.iter().next().unwrap_or((file, Vec::new()));
-        let arrival = connected.map_or_else(|| self.operator.connect(stage), Ok)?;
-        let mut plan = match arrival.moves()? {
+        let arrival = self.connect(stage, connected, &FleetState::default())?;
+        let (fleet, mut plan) = match arrival.moves()? {
             Some(moves) => {
                 self.warn(moves.warnings());
-                moves.plan()
+                (None, moves.plan())
             }
-            None => self.compare(arrival)?.2,
+            None => self.compare(arrival).map(|(fleet, _, plan)| (Some(fleet), plan))?,
         };
         plan.precede(then);
+        plan.require_way_back(stage)?;
+        if let Some(fleet) = fleet {
+            fleet.foresee_drains(self.context.host, &mut plan)?;
+        }
         Ok((stage.clone(), plan))
     }
 

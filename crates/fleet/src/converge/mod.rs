@@ -3,7 +3,8 @@
 //! An upgrade across several minor versions has one stage for each. In a stage, nodes first move to the addresses of the file. Then the
 //! hosts are compared with the file, the plan is shown and checked, and the user agrees. Only then are the hosts locked. The plan is made
 //! again under the lock, and runs only if it is still the one that the user has seen. No progress is stored: after a failure, the same
-//! command compares again and does what is left.
+//! command compares again and does what is left. A worker that is off in the first stage is left out of all, and the run is then done
+//! only in part.
 
 mod comparison;
 mod moves;
@@ -29,6 +30,7 @@ use crate::bundles::{download_missing, verify_named};
 use crate::file::ClusterFile;
 use crate::hosts::{Arrival, Fleet};
 use crate::identity::FileIdentity;
+use crate::off_workers::LeftOut;
 use crate::plan::{Action, FleetState, Plan, Step, plan};
 use crate::run::Order;
 use crate::supply::Supplies;
@@ -59,8 +61,9 @@ impl<O: Operator> Convergence<'_, O> {
     ) -> Result<(), O::Error> {
         let (stages, mut connected) = self.stages(file)?;
         let mut consent = saved.map_or(Consent::Pending, |plan| Consent::Saved(plan.into()));
+        let mut earlier = FleetState::default();
         for (stage, then) in stages.iter() {
-            let mut arrival = connected.take().map_or_else(|| self.operator.connect(stage), Ok)?;
+            let mut arrival = self.connect(stage, connected.take(), &earlier)?;
             for _ in 0..MOVES_IN_A_STAGE {
                 let Some(moves) = arrival.moves()? else { break };
                 on_report(self.move_nodes(&arrival.fleet, &moves, consent.saved_plan())?);
@@ -70,37 +73,68 @@ impl<O: Operator> Convergence<'_, O> {
                 }
                 // The agents give up their locks when their sessions end.
                 drop(arrival);
-                arrival = self.operator.connect(stage)?;
+                arrival = self.connect(stage, None, &earlier)?;
             }
-            on_report(self.apply_stage(arrival, &Agreement { scope, consent, then })?);
+            let is_last = then.is_empty();
+            let (report, seen) = self.apply_stage(arrival, &Agreement { scope, consent, then })?;
+            if let Some(left_out) = LeftOut::of(&seen.off).filter(|_| is_last) {
+                return Err(self.operator.end_partly(report, left_out));
+            }
+            on_report(report);
+            earlier = seen;
             // The first plan lists the later versions, so its confirmation covers them.
             consent = Consent::Given;
         }
         Ok(())
     }
 
-    /// Applies the changes in `scope`, which the user has confirmed before there was a plan.
+    /// Applies the changes in `scope`, which the user has confirmed before there was a plan. No host is left out.
     pub fn apply_confirmed(&self, file: &ClusterFile, scope: &Scope) -> Result<O::Report, O::Error> {
         let agreement = Agreement { scope, consent: Consent::Given, then: Vec::new() };
-        self.apply_stage(self.operator.connect(file)?, &agreement)
+        let mut arrival = self.connect(file, None, &FleetState::default())?;
+        arrival.unresponsive.clear();
+        Ok(self.apply_stage(arrival, &agreement)?.0)
     }
 
-    fn apply_stage(&self, arrival: Arrival<'_>, agreement: &Agreement<'_>) -> Result<O::Report, O::Error> {
+    /// Connects to the hosts of a stage, unless they are `connected`. The hosts that the `earlier` stage has done without are not tried,
+    /// because each attempt would take a timeout.
+    fn connect<'f>(
+        &self,
+        stage: &'f ClusterFile,
+        connected: Option<Arrival<'f>>,
+        earlier: &FleetState,
+    ) -> Result<Arrival<'f>, O::Error> {
+        if let Some(arrival) = connected {
+            return Ok(arrival.for_stage(stage));
+        }
+        let skipped = earlier.off.iter().map(|worker| &worker.host).chain(&earlier.silent).cloned().collect();
+        Ok(Arrival { off: earlier.off.clone(), ..self.operator.connect(stage, &skipped)? })
+    }
+
+    /// Returns the report, and the state before the steps.
+    fn apply_stage(
+        &self,
+        arrival: Arrival<'_>,
+        agreement: &Agreement<'_>,
+    ) -> Result<(O::Report, FleetState), O::Error> {
         let (fleet, seen, found) = self.compare(arrival)?;
         agreement.scope.require_covered(self.path, &found)?;
-        let shown = agreement.adapt(fleet.file, found);
+        let mut shown = agreement.adapt(fleet.file, found);
+        fleet.foresee_drains(self.context.host, &mut shown)?;
+        shown.require_way_back(fleet.file)?;
         let story = self.operator.show(fleet.file, &shown, agreement.scope.traits().purpose);
         let holder = self.operator.holder();
         if shown.steps.is_empty() {
             self.catch_up(&fleet, &seen, &shown, agreement.scope, &holder)?;
-            return Ok(self.operator.end(story, &shown, &[]));
+            return Ok((self.operator.end(story, &shown, &[]), seen));
         }
         let supplies = self.prepare(&fleet, &seen, &shown, &agreement.consent)?;
 
         let _hold = fleet.hold(&seen, &holder)?;
         // Others may have changed the hosts since the user agreed.
         let seen = fleet.look(&seen, |host, command| self.report_wait(host, command))?;
-        let current = agreement.adapt(fleet.file, plan(fleet.file, &seen)?);
+        let current =
+            Plan { drains: shown.drains.clone(), ..agreement.adapt(fleet.file, plan(fleet.file, &seen)?) };
         require_unchanged(&current, agreement.consent.saved_plan().unwrap_or(&shown))?;
 
         self.renew_units(&fleet, &seen);
@@ -117,7 +151,7 @@ impl<O: Operator> Convergence<'_, O> {
         fleet.remember(&seen, &current)?;
         end_restore(&fleet, &seen, &current, agreement.scope)?;
         self.check_unchecked(&fleet, &current, &self.observe_unchecked(&fleet, &current, agreement.scope))?;
-        Ok(self.operator.end(story, &current, &done))
+        Ok((self.operator.end(story, &current, &done), seen))
     }
 
     /// Does all that can refuse a plan without a lock, so that nothing of it stops the run halfway. Downloads follow the prompt.
@@ -131,7 +165,7 @@ impl<O: Operator> Convergence<'_, O> {
         let host = self.context.host;
         let named = verify_named(host, fleet.file, seen, plan)?;
         self.try_files(fleet, plan, consent)?;
-        self.ask(consent, Confirmation::Plan)?;
+        self.ask(consent, plan.key_change().map_or(Confirmation::Plan, |_| Confirmation::PlanWithOtherKey))?;
         download_missing(host, fleet.file, seen, plan, named, |wanted| self.operator.download(wanted))
     }
 

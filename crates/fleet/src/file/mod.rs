@@ -7,6 +7,7 @@ mod bundle;
 mod component_settings;
 mod described;
 mod documents;
+mod drain;
 mod edit;
 mod encryption;
 pub(crate) mod endpoint;
@@ -27,7 +28,6 @@ mod size;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cluster::api::schema::GoDuration;
 use cluster::release::Release;
 use host::Observe;
 use host::diagnostic::Fault;
@@ -48,6 +48,7 @@ use packages::Packages;
 pub(crate) use audit::POLICY_ARGUMENT;
 pub use backup::Backup;
 pub use bundle::{Bundle, Bundles};
+pub use drain::{DrainSettings, WaitCommand};
 pub use edit::{CA, Hosts, NEW_UIDS, UID};
 pub use encryption::Encryption;
 pub(crate) use endpoint::PROXY;
@@ -180,10 +181,10 @@ described! {
         #[changes(ThisRun)]
         #[serde(default)]
         pub ignore_preflight_errors: Vec<String>,
-        /// What may be lost when a node is drained.
+        /// When a node is drained, and what may be lost then.
         #[changes(ThisRun)]
         #[serde(default)]
-        pub drain: Losses,
+        pub drain: DrainSettings,
         /// How many hosts are changed at once, and how many may fail.
         #[changes(ThisRun)]
         #[serde(default)]
@@ -212,43 +213,6 @@ described! {
         #[changes(ThisRun)]
         #[serde(default)]
         pub ssh: Ssh,
-    }
-}
-
-described! {
-    /// What may be lost when a node is drained. By default, a node whose Pods would lose something is not drained.
-    #[derive(Copy, Default)]
-    pub struct Losses {
-        /// The data of Pods in emptyDir volumes.
-        #[changes(ThisRun)]
-        #[serde(default)]
-        pub delete_emptydir_data: bool,
-        /// Pods that no controller creates again.
-        #[changes(ThisRun)]
-        #[serde(default)]
-        pub delete_unmanaged: Option<bool>,
-        /// The former name of deleteUnmanaged.
-        #[changes(ThisRun)]
-        #[serde(default)]
-        pub force: Option<bool>,
-        /// How long the Pods of a node may take to leave it, for example 5m. By default, 10m.
-        #[changes(ThisRun)]
-        #[serde(default)]
-        pub timeout: Option<GoDuration>,
-    }
-}
-
-impl Losses {
-    /// Returns the flags that allow these losses in the commands that drain a node.
-    pub(crate) fn allowed(&self) -> Vec<&'static str> {
-        let (local_data, unmanaged) = self.losses();
-        let flags = [("--delete-emptydir-data", local_data), ("--delete-unmanaged", unmanaged)];
-        flags.into_iter().filter(|(_, allowed)| *allowed).map(|(flag, _)| flag).collect()
-    }
-
-    /// Whether the data of emptyDir volumes may be lost, and Pods without a controller.
-    pub(crate) fn losses(&self) -> (bool, bool) {
-        (self.delete_emptydir_data, self.delete_unmanaged.or(self.force).unwrap_or_default())
     }
 }
 
@@ -361,6 +325,7 @@ impl ClusterFile {
             found.endpoint = Some(Endpoint::Proxy);
         }
         found.hosts.iter_mut().for_each(|host| host.apply_derived_fields(path));
+        found.drain.wait_for.place_beside(path);
         found.ca_cert_hash = found.ca_cert_hash.as_deref().and_then(own_notation);
         Ok(found)
     }

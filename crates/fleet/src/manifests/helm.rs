@@ -5,18 +5,14 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use cluster::artifacts::kubeconfig::Kubeconfig;
-use host::Secret;
 use kubeadm::config::object_file;
-use lifecycle::addons::manifests::requests::ReadApiAccess;
 use lifecycle::addons::manifests::{Objects, ReleaseState, release_labels, without_secrets};
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use crate::api_access::with_kubeconfig;
 use crate::connection::Connection;
 use crate::file::{Chart, ManifestEntry};
 
-/// The variable from which the kubeconfig's credential plugin takes the administrator's certificate.
-const CREDENTIAL: &str = "KUBEWRIGHT_CREDENTIAL";
 /// Variables with which Helm would reach another cluster, or store releases elsewhere.
 const OVERRIDES: [&str; 10] = [
     "HELM_DRIVER",
@@ -152,34 +148,7 @@ impl<'a> Release<'a> {
     }
 
     fn run_in(self, member: &Connection, words: &[&str], chart: Option<&Chart>) -> Result<String, HelmError> {
-        let (address, text) = member.query(&ReadApiAccess).map_err(not_run)?;
-        let administrator = Kubeconfig::parse(Secret::new(text).expose()).map_err(not_run)?;
-        let found = administrator
-            .current_cluster()
-            .zip(administrator.current_user())
-            .filter(|(_, user)| !user.certificate_data().is_empty());
-        let ((_, cluster), user) =
-            found.ok_or_else(|| not_run(format!("admin.conf on {} contains no certificate", member.name)))?;
-        let (text, version) =
-            (|bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned(), "client.authentication.k8s.io/v1");
-        let status = json!({ "clientCertificateData": text(&user.certificate_data()), "clientKeyData": text(user.key_data().expose()) });
-        let credential = Secret::new(
-            json!({ "apiVersion": version, "kind": "ExecCredential", "status": status }).to_string(),
-        );
-        let through_relay = |local| {
-            let mut cluster = cluster.clone();
-            cluster.set_server(&format!("https://{local}"));
-            cluster.expect_name("kubernetes");
-            let plugin = json!({ "apiVersion": version, "command": "printenv", "args": [CREDENTIAL], "interactiveMode": "Never" });
-            let mut kubeconfig = tempfile::NamedTempFile::new().map_err(not_run)?;
-            kubeconfig
-                .write_all(Kubeconfig::with_plugin(cluster, plugin).render().as_bytes())
-                .map_err(not_run)?;
-            let mut helm = self.command(words, chart);
-            helm.env("KUBECONFIG", kubeconfig.path()).env(CREDENTIAL, credential.expose());
-            run(helm, chart)
-        };
-        member.with_relay(&address, through_relay).map_err(not_run)?
+        with_kubeconfig(member, self.command(words, chart), |helm| run(helm, chart)).map_err(HelmError::NotRun)?
     }
 }
 

@@ -54,7 +54,7 @@ impl Run<'_> {
                 self.welcome(site, member)
             }
             (Action::Remove, Some(member)) => {
-                fleet.drain(site, member)?;
+                self.drain(site, member)?;
                 // The drain may have taken long enough to lose the locks.
                 self.confirm(site.connection)?;
                 fleet.remove(site, member)

@@ -12,6 +12,7 @@ use lifecycle::settings::own_settings::Phase;
 use super::{HostEvent, Run};
 use crate::FleetError;
 use crate::apply::Site;
+use crate::connection::Connection;
 use crate::file::{HostSpec, Role};
 use crate::plan::{Action, Step};
 use crate::rolling::spread;
@@ -40,7 +41,9 @@ impl<'a> Run<'a> {
         let mut ordered: Vec<&Step> = spread(steps.iter().collect(), zone).into_iter().copied().collect();
         let is_suspect =
             |host| self.order.plan.down.contains(host) || self.former_function.unchecked().contains(host);
-        ordered.sort_by_key(|step| !is_suspect(&step.host));
+        // `drain.waitFor` may not succeed for another node while a killed run's node is out of service.
+        let begun = &self.order.plan.drains.forecast.begun;
+        ordered.sort_by_key(|step| (!is_suspect(&step.host), !begun.contains(&step.host)));
         let pass_over = |step: &Step, error| (self.order.on_event)(&step.host, HostEvent::PassedOver(&error));
         let again = self.round(&ordered, at_once, pass_over);
         self.round(&again, at_once, |step, error| self.fail(step, error));
@@ -79,9 +82,13 @@ impl<'a> Run<'a> {
         passed_over
     }
 
+    pub(super) fn drain(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
+        self.fleet.drain(site, member, &self.drain_queue, &|| self.outcome().is_cut_short)
+    }
+
     fn upgrade(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
         if let Some(member) = self.member() {
-            self.fleet.drain(site, member)?;
+            self.drain(site, member)?;
             self.confirm(site.connection)?;
             self.former_function.announce_change(member, &step.host)?;
         }

@@ -1,10 +1,12 @@
 //! `cluster`: a whole cluster from one file.
 
 mod apply;
+mod drains;
 mod drift;
 mod exec;
 mod init;
 mod kubeconfig;
+mod left_out;
 mod machines;
 mod operator;
 mod patch;
@@ -126,6 +128,7 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
         )
     ) {
         warn(command, found.read_features(path, command.context.host).map_err(|e| Failure::of(&e))?);
+        require_backup_files(command, &found)?;
     }
     if matches!(
         command.invocation.task,
@@ -135,6 +138,23 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
         read_manifests(command, path, &mut found)?;
     }
     Ok(found)
+}
+
+/// Refuses a command that needs the secret files of `backup`, and acts before a plan could say so.
+fn require_backup_files(command: &Command<'_>, file: &ClusterFile) -> Result<(), Failure> {
+    let flags = &command.invocation.flags;
+    let (purpose, is_new) = match command.invocation.task {
+        Task::Cluster(Cluster::Restore) => ("a restore", false),
+        Task::Cluster(Cluster::Apply) if flags.bool(names::TAKE_OVER) => ("--take-over", false),
+        Task::Cluster(Cluster::Up) if !file.names_cluster() || flags.int32(names::CONTROL_PLANES) > 0 => {
+            ("a new control-plane node", !file.names_cluster())
+        }
+        _ => return Ok(()),
+    };
+    file.backup
+        .iter()
+        .try_for_each(|backup| backup.require_files(purpose, is_new))
+        .map_err(|e| Failure::of(&e))
 }
 
 /// Reads and downloads what the field `manifests` names.
@@ -177,8 +197,17 @@ fn batches(command: &Command<'_>) -> Result<Option<Batches>, Failure> {
 
 /// Connects to all hosts.
 fn connect<'f>(command: &Command<'_>, file: &'f ClusterFile) -> Result<Arrival<'f>, Failure> {
+    connect_except(command, file, &BTreeSet::new())
+}
+
+/// Connects to the hosts that are not `skipped`.
+fn connect_except<'f>(
+    command: &Command<'_>,
+    file: &'f ClusterFile,
+    skipped: &BTreeSet<String>,
+) -> Result<Arrival<'f>, Failure> {
     allow_many_open_files();
-    Ok(Fleet::connect(file, &sockets(command)?, &programs()?))
+    Ok(Fleet::connect(file, skipped, &sockets(command)?, &programs()?))
 }
 
 /// Returns the builds for hosts: this program, unless it is the one for Macs, and those in its directory.

@@ -31,6 +31,8 @@ pub(super) struct Machine {
     pub(super) facts: HostFacts,
     /// The shared settings with which the node runs.
     pub(super) settings: Vec<Value>,
+    /// No SSH server responds at its address.
+    pub(super) is_off: bool,
     has_recorded_settings: bool,
 }
 
@@ -137,8 +139,8 @@ impl Cluster {
             }
             "nodes" | "move storedNodes" => json!(Vec::from_iter(self.nodes.values())),
             "edits" => json!([]),
-            "situation" | "features" => json!({}),
-            "etcdMembers" | "confirm" => Value::Null,
+            "situation" | "features" | "foreseeDrains" | "nodeService" => json!({}),
+            "etcdMembers" | "confirm" | "manifests" => Value::Null,
             "olderManifests" => json!(false),
             "clusterUid" => json!(CLUSTER_UID),
             "tryFiles" => json!(self.verdict),

@@ -4,6 +4,7 @@
 //! - `renewUnits`: the run warns.
 //! - `withdraw`: the agent deletes the invitation when its session ends.
 //! - `etcdMembers`: the plan removes no member on a guess.
+//! - `foreseeDrains`: the plan says that the cluster could not be asked.
 //! - `node drain` in an upgrade: the node is retried after the others.
 //! - The last `confirm`: only a lock that another run has taken keeps the baselines from being recorded.
 //! - The last `facts`: the next run writes the cluster's CA into the file.
@@ -81,7 +82,15 @@ fn the_creation_of_a_cluster_survives_a_failure_at_each_step() {
 fn a_change_of_the_file_survives_a_failure_at_each_step() {
     assert_eq!(
         fail_each_call(&World::with_changed_file()),
-        ["cp1 etcdMembers", "cp1 etcdMembers", "cp1 renewUnits", "cp1 confirm", "cp1 facts", "w1 renewUnits"]
+        [
+            "cp1 etcdMembers",
+            "cp1 foreseeDrains",
+            "cp1 etcdMembers",
+            "cp1 renewUnits",
+            "cp1 confirm",
+            "cp1 facts",
+            "w1 renewUnits"
+        ]
     );
 }
 
@@ -90,6 +99,7 @@ fn an_upgrade_survives_a_failure_at_each_step() {
     assert_eq!(
         fail_each_call(&World::to_upgrade_from("v1.36.0")),
         [
+            "cp1 foreseeDrains",
             "cp1 renewUnits",
             "cp1 node drain cp1",
             "cp1 node drain cp2",

@@ -76,7 +76,7 @@ const EXAMPLE: Command =
 
 const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan file", "Show what would be done on which host", &[PRINT])
     .takes(Positionals::AtMost(1))
-    .long("Connects to all hosts, and compares them with the file. Changes nothing but the Kubewright binary on each.")
+    .long("Connects to all hosts, and compares them with the file. Changes nothing but the Kubewright binary on each. Names what\nthe drains would lose, and fails if one of them is certain to be blocked.")
     .example(
         r#"  {program} cluster plan cluster.yaml
 

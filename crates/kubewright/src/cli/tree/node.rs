@@ -186,7 +186,7 @@ const DRAINING: Command = Command::run(
 .takes(Positionals::AtMost(1))
 .long(
     r#"Keeps new Pods away from a node, and evicts its Pods, as disruption budgets allow. Refuses before anything is changed if data or Pods
-would be lost. To use the node again: kubectl uncordon NODE."#,
+would be lost. Does not wait for Pods that a dead kubelet cannot end. To use the node again: kubectl uncordon NODE."#,
 )
 .example("  {program} node drain w3");
 

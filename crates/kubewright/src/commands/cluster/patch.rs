@@ -5,16 +5,17 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use fleet::FleetError;
-use fleet::file::{ClusterFile, State};
+use fleet::file::{ClusterFile, HostSpec, Role, State};
 use fleet::hosts::{Arrival, Fleet};
+use fleet::off_workers::{LeftOut, OffWorker};
 use fleet::plan::FleetState;
 use fleet::run::{HostEvent, Order};
 use fleet::supply::Supplies;
 use lifecycle::maintenance::patch::RETURN_TIMEOUT;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::story::Story;
-use super::{Command, Failure, Output, confirm, connect, file, holder, refuse_empty, usage, waits};
+use super::{Command, Failure, Output, confirm, connect, file, holder, left_out, refuse_empty, usage, waits};
 use crate::cli::names;
 use crate::commands::node::patch::{order, text};
 use crate::render;
@@ -36,21 +37,25 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         ));
     }
     let order = order(command, command.invocation.positionals.get(1..).unwrap_or_default());
-    let (fleet, (work, hosts)) = arrive(command, &file, |fleet| {
+    let (fleet, off, (mut work, hosts)) = arrive(command, &file, |fleet| {
         let hosts = fleet.facts(waits)?;
         Ok((fleet.plan_patch(&hosts, &only, &order)?, hosts))
     })?;
+    work.plan.left_out = off.into_iter().filter(|it| only.is_empty() || only.contains(&it.host)).collect();
+    fleet.foresee_drains(command.context.host, &mut work.plan).map_err(failed)?;
     let story = Story::begin(command, &file);
     match command.output {
         Output::Json => story.planned(&file, &work.plan),
         Output::Text => {
             let width = work.prospects.keys().map(String::len).max().unwrap_or_default();
             work.prospects.iter().for_each(|(host, prospect)| render::print(&text(host, prospect, width)));
+            render::print(&super::drains::text(&work.plan.drains));
+            render::print(&left_out::note(&work.plan.left_out));
         }
     }
     if flags.bool(names::DRY_RUN) {
-        command.report("", json!({ "result": "dry-run", "changed": false, "hosts": work.prospects }));
-        return Ok(());
+        let report = json!({ "result": "dry-run", "changed": false, "hosts": work.prospects });
+        return end(command, report, &work.plan.left_out);
     }
     if !work.plan.steps.is_empty() {
         confirm(command)?;
@@ -67,42 +72,59 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         on_event: &on_event,
     };
     let outcome = story.follow(|| fleet.apply(run));
-    let mut report = story.end(&outcome.conclude(&file, &work.plan)?, "The hosts are patched");
+    let sentence = if work.plan.left_out.is_empty() {
+        "The hosts are patched"
+    } else {
+        "The hosts that were reached are patched"
+    };
+    let mut report = story.end(&outcome.conclude(&file, &work.plan)?, sentence);
     fleet.end_patch(work.prospects.keys()).map_err(failed)?;
     report["hosts"] = json!(work.prospects);
-    command.report("", report);
-    Ok(())
+    end(command, report, &work.plan.left_out)
 }
 
-/// Connects to all hosts, and asks them. It waits for those that an interrupted run has left rebooting.
+fn end(command: &Command<'_>, report: Value, off: &[OffWorker]) -> Result<(), Failure> {
+    let Some(error) = LeftOut::of(off) else {
+        command.report("", report);
+        return Ok(());
+    };
+    let mut failure = left_out::failure(&error, report);
+    // The other hosts forget this run, so they would run a command of the user again.
+    failure.diagnostic.help =
+        Some(format!("when they are back, patch them with --hosts {}", error.hosts.join(",")));
+    Err(failure)
+}
+
+/// Connects to all hosts, and asks them. It waits for those that an interrupted run has left rebooting. Also returns the workers that are off.
 fn arrive<'f, T>(
     command: &Command<'_>,
     file: &'f ClusterFile,
     ask: impl Fn(&Fleet<'f>) -> Result<T, FleetError>,
-) -> Result<(Fleet<'f>, T), Failure> {
+) -> Result<(Fleet<'f>, Vec<OffWorker>, T), Failure> {
     let (begin, mut awaited) = (Instant::now(), BTreeSet::new());
     loop {
-        let Arrival { fleet, hosts, errors } = connect(command, file)?;
+        let mut arrival = connect(command, file)?;
+        let drained = leave_out_undrained(&mut arrival);
+        let Arrival { fleet, hosts, errors, off, .. } = arrival;
         let (away, errors): (Vec<_>, Vec<_>) =
             errors.into_iter().map(|(host, error)| (&host.name, error)).unzip();
         let error = match FleetError::join(errors).map_or_else(|| ask(&fleet), Err) {
-            Ok(answer) => return Ok((fleet, answer)),
+            Ok(answer) => return Ok((fleet, off, answer)),
             Err(error) => error,
         };
-        let drained = fleet
-            .nodes(&hosts)
-            .unwrap_or_default()
-            .into_iter()
-            .filter(|it| it.is_cordoned_by_us && away.contains(&&it.name));
         let busy: Vec<_> = hosts
             .iter()
             .filter(|(_, (facts, _))| facts.under_way.is_some())
             .map(|(name, _)| name.clone())
             .collect();
         let has_reason = !away.is_empty() || !busy.is_empty();
-        for name in drained.map(|it| it.name).chain(busy) {
+        for name in drained.iter().chain(&busy) {
             if awaited.insert(name.clone()) {
-                waits(&name, "an earlier run may be rebooting it");
+                let is_worker = |host: &HostSpec| host.name == *name && drained.contains(name);
+                let way_out = file.present(Role::Worker).any(is_worker).then(|| {
+                    format!("; if it stays off, let this run continue without it: kubectl uncordon {name}")
+                });
+                waits(name, &format!("an earlier run may be rebooting it{}", way_out.unwrap_or_default()));
             }
         }
         if !has_reason || !away.iter().all(|it| awaited.contains(*it)) || begin.elapsed() > RETURN_TIMEOUT {
@@ -110,4 +132,19 @@ fn arrive<'f, T>(
         }
         sleep(RECONNECT_INTERVAL);
     }
+}
+
+/// Leaves out the workers that are off, and returns the unreachable hosts that an earlier run has drained. Those never count as off:
+/// they may be rebooting, or the patch may have broken them.
+fn leave_out_undrained(arrival: &mut Arrival<'_>) -> Vec<String> {
+    if arrival.errors.is_empty() {
+        return Vec::new();
+    }
+    let nodes = arrival.fleet.nodes(&arrival.hosts).ok();
+    let is_away = |name: &String| arrival.errors.iter().any(|(host, _)| host.name == *name);
+    let drained = nodes.iter().flatten().filter(|node| node.is_cordoned_by_us && is_away(&node.name));
+    let drained: Vec<String> = drained.map(|node| node.name.clone()).collect();
+    arrival.unresponsive.retain(|name| !drained.contains(name));
+    arrival.leave_out_off_workers(nodes.as_deref());
+    drained
 }

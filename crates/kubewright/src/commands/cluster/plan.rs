@@ -9,7 +9,7 @@ use lifecycle::maintenance::runtime_upgrade::{CHANGES_OF_CONTAINERD_2, leaves_co
 use lifecycle::settings::KnownNode;
 
 use super::operator::convergence;
-use super::{Command, Failure, file};
+use super::{Command, Failure, drains, file, left_out};
 use crate::commands::format::format;
 use crate::render::document::Document;
 use crate::render::{self, table};
@@ -33,7 +33,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (stage, plan) = convergence(command, &path, None).first_plan(&file)?;
     let rendered = format.render(&[document(&plan)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&stage, &plan)));
-    Ok(())
+    left_out::require_none(&plan.left_out)
 }
 
 fn document(plan: &Plan) -> Document {
@@ -69,13 +69,15 @@ fn document(plan: &Plan) -> Document {
         [
             ("steps", Document::List(plan.steps.iter().map(step).collect())),
             ("then", Document::texts(&plan.then)),
+            left_out::field(&plan.left_out),
             ("unlisted", Document::texts(&plan.unlisted)),
             ("foreign", Document::List(plan.foreign.iter().map(foreign).collect())),
             ("edits", Document::List(plan.edits.iter().map(edited).collect())),
             ("overwritten", Document::List(plan.overwritten().iter().map(edited).collect())),
             ("fixed", Document::List(plan.fixed.iter().map(edit).collect())),
-            ("notes", Document::List(plan.notes.iter().map(note).collect())),
+            ("notes", Document::List(plan.notes.iter().chain(plan.key_change()).map(note).collect())),
             ("situations", Document::List(plan.situations.iter().map(situation).collect())),
+            ("drains", drains::document(&plan.drains)),
             ("hosts", Document::List(plan.hosts.iter().map(host).collect())),
         ],
     )
@@ -129,10 +131,11 @@ fn change(change: &Difference) -> Document {
 
 /// Returns the sentence for a cluster in which nothing is left to do.
 pub(super) fn all_is_well(plan: &Plan) -> &'static str {
-    if plan.notes.is_empty() && plan.fixed.is_empty() {
-        "All hosts are what the file says"
-    } else {
-        "All hosts are what the file says, except for the notes"
+    match (plan.left_out.is_empty(), plan.notes.is_empty() && plan.fixed.is_empty()) {
+        (true, true) => "All hosts are what the file says",
+        (true, false) => "All hosts are what the file says, except for the notes",
+        (false, true) => "The hosts that were reached are what the file says",
+        (false, false) => "The hosts that were reached are what the file says, except for the notes",
     }
 }
 
@@ -200,6 +203,7 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
             notes.iter().filter(|(applies, _)| *applies).map(|(_, note)| format!("\nnote: {note}\n")),
         );
     }
+    text.push_str(&left_out::note(&plan.left_out));
     if !plan.forgotten.is_empty() {
         text.push_str(
             "\nnote: these nodes are removed; make sure that no new machine has got one of their names\n",
@@ -273,6 +277,11 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
         text.push_str(&edits(&staying, width));
         text.push_str("  help: accept them, or take them back: kubewright cluster drift --help\n");
     }
+    text.push_str(&drains::text(&plan.drains));
+    // This note comes last, because the question refers to it.
+    if let Some(Note { field, message, help, .. }) = plan.key_change() {
+        text.push_str(&format!("\nnote: {field} {}\n  help: {help}\n", table::cell(message)));
+    }
     text
 }
 
@@ -331,6 +340,17 @@ mod tests {
         );
         assert!(stays.starts_with("  cp1  /etc/crictl.yaml: a is 2, was 1\n  help"), "{stays}");
         assert!(!text(&file, &plan(Vec::new())).contains("overwrite"));
+    }
+
+    #[test]
+    fn a_worker_that_is_off_is_named_and_is_not_what_the_file_says() {
+        let worker = serde_json::json!({ "host": "w2", "reason": "cannot connect" });
+        let plan = Plan { left_out: vec![serde_json::from_value(worker).unwrap()], ..Plan::default() };
+        assert_eq!(
+            text(&ClusterFile::default(), &plan),
+            "The hosts that were reached are what the file says.\n\n\
+             note: these workers are off, and are left out\n  w2  cannot connect\n"
+        );
     }
 
     #[test]

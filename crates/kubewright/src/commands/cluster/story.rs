@@ -1,5 +1,6 @@
 //! Reports a run on many hosts, as lines of text or as JSON events.
 
+use std::ptr;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -7,14 +8,15 @@ use std::time::{Duration, Instant};
 use dev::progress::Screen;
 use fleet::FleetError;
 use fleet::conclusion::FailedRun;
+use fleet::drain::DrainOutlook;
 use fleet::file::ClusterFile;
 use fleet::plan::{Plan, Step};
 use fleet::run::HostEvent;
-use host::Diagnostic;
+use host::{Diagnostic, Explain};
 use serde_json::{Value, json};
 
 use super::plan::{steps_and_notes, text};
-use super::{Command, Failure, Output};
+use super::{Command, Failure, Output, drains};
 use crate::commands::operation;
 use crate::render::{self, HostLines, JsonReporter, table};
 
@@ -46,6 +48,18 @@ impl Story {
             Self::Events(events) => {
                 for step in &plan.steps {
                     events.on(&step.host, json!({ "event": "planned", "action": step.action }));
+                }
+                if let Some(member) = plan.member.as_ref().filter(|_| plan.drains != DrainOutlook::default())
+                {
+                    let drains = drains::document(&plan.drains).to_value();
+                    events.on(member, json!({ "event": "foreseen", "drains": drains }));
+                }
+                for worker in &plan.left_out {
+                    events.on(&worker.host, json!({ "event": "left-out", "message": worker.reason }));
+                }
+                if let Some((note, member)) = plan.key_change().zip(plan.member.as_ref()) {
+                    let message = format!("{} {}", note.field, note.message);
+                    events.on(member, json!({ "event": "warning", "message": message }));
                 }
             }
         }
@@ -112,7 +126,15 @@ impl Story {
 
 impl From<FailedRun> for Failure {
     fn from(run: FailedRun) -> Self {
-        Self { came_to: summary(&run.summary.done, &run.summary.failed), ..Self::of(run.error()) }
+        let (error, failed) = (run.error(), &run.summary.failed);
+        let mut failure = Self { came_to: summary(&run.summary.done, failed), ..Self::of(error) };
+        // The error of the run stands for those of its hosts, whose help appears nowhere else in the text.
+        let of_hosts = failed.iter().map(|(_, it)| it).filter(|it| !ptr::eq(*it, error));
+        if let Some(of_hosts) = FleetError::help_of_all(of_hosts) {
+            let own = failure.diagnostic.help.take().map(|own| format!("\n{own}"));
+            failure.diagnostic.help = Some(of_hosts + &own.unwrap_or_default());
+        }
+        failure
     }
 }
 
@@ -122,9 +144,13 @@ fn as_json(host_event: HostEvent<'_>) -> Value {
         HostEvent::Event(event) => event.clone(),
         HostEvent::Done(action) => json!({ "event": "step-finished", "action": action }),
         HostEvent::Batch(text) => json!({ "event": "notice", "message": text }),
-        HostEvent::PassedOver(error) => json!({ "event": "passed-over", "message": error.to_string() }),
-        HostEvent::Failed(error) => json!({ "event": "step-failed", "message": error.to_string() }),
+        HostEvent::PassedOver(error) => failure_event("passed-over", error),
+        HostEvent::Failed(error) => failure_event("step-failed", error),
     }
+}
+
+fn failure_event(event: &str, error: &FleetError) -> Value {
+    json!({ "event": event, "message": error.to_string(), "help": error.help() })
 }
 
 /// Like [`show`], for the events that runs with a plan have too.
@@ -156,4 +182,33 @@ fn summary(done: &[Step], failed: &[(String, FleetError)]) -> Value {
         "done": done,
         "failed": failed.iter().map(failure).collect::<Vec<_>>(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use fleet::run::RunSummary;
+
+    use super::*;
+
+    fn help_after(hosts: &[&str], is_cut_short: bool) -> String {
+        let failed = |host: &&str| {
+            let (host, help) = ((*host).to_owned(), Some("free space".into()));
+            (
+                host.clone(),
+                FleetError::Command { host, command: "`join`".into(), reason: "full".into(), help },
+            )
+        };
+        let summary =
+            RunSummary { failed: hosts.iter().map(failed).collect(), is_cut_short, ..RunSummary::default() };
+        let run = summary.conclude(&ClusterFile::default(), &Plan::default()).unwrap_err();
+        assert_eq!(as_json(HostEvent::Failed(&run.summary.failed[0].1))["help"], "on w1: free space");
+        Failure::from(run).diagnostic.help.unwrap()
+    }
+
+    #[test]
+    fn the_advice_of_failed_hosts_is_in_the_error_of_the_run() {
+        assert_eq!(help_after(&["w1"], true), "on w1: free space");
+        assert!(help_after(&["w1"], false).starts_with("on w1: free space\n"));
+        assert!(help_after(&["w1", "w2"], true).starts_with("on w1, w2: free space\n"));
+    }
 }

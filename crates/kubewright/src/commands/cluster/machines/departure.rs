@@ -1,7 +1,9 @@
 //! Removes machines from their cluster and deletes them.
 
+use fleet::FleetError;
 use fleet::converge::Scope;
-use fleet::file::{HostSpec, Hosts, MachineProvider, Role, State};
+use fleet::file::{ClusterFile, HostSpec, Hosts, MachineProvider, Role, State};
+use fleet::plan::{Action, Plan, Step, member};
 use fleet::provider::Machine;
 use fleet::record::{FileRecord, by_hand};
 use host::Code;
@@ -11,7 +13,7 @@ use super::listed::Listed;
 use super::{agree, beyond, existing, failed, names_of, open, unnamed};
 use crate::cli::names;
 use crate::commands::cluster::operator::convergence;
-use crate::commands::cluster::{parse, refuse_empty};
+use crate::commands::cluster::{connect, drains, parse, refuse_empty};
 use crate::commands::{Command, Failure};
 
 /// Deletes the machines of a zone, or all machines.
@@ -64,18 +66,44 @@ pub(super) fn dismiss(
     let strangers = unnamed(&record, going)?;
     listed.refuse_doubtful(&record.path, going)?;
     marked(&record, going)?;
-    let question = format!("Empty and delete the machines {}.", names_of(going));
-    agree(command, &(question + &beyond(&record.path, &strangers) + &listed.others()))?;
     // A machine that the file does not list may still be a node.
     file.hosts.extend(strangers.iter().map(Machine::host));
     let is_going = |host: &&mut HostSpec| going.iter().any(|machine| machine.name == host.name);
     file.hosts.iter_mut().filter(is_going).for_each(|host| host.state = State::Absent);
     let names: Vec<String> = going.iter().map(|machine| machine.name.clone()).collect();
+    // With --yes, the plan that follows is early enough.
+    if !command.invocation.flags.bool(names::YES) {
+        show_losses(command, &file, &names)?;
+    }
+    let question = format!("Empty and delete the machines {}.", names_of(going));
+    agree(command, &(question + &beyond(&record.path, &strangers) + &listed.others()))?;
     let scope = Scope::Leaving(names.clone());
     let mut report = convergence(command, &record.path, None).apply_confirmed(&file, &scope)?;
     delete(command, record, provider, &[going])?;
     (report["result"], report["changed"], report["deleted"]) = ("done".into(), true.into(), names.into());
     command.report(&format!("The machines are gone: {}\n", names_of(going)), report);
+    Ok(())
+}
+
+/// Shows what is lost with these nodes.
+fn show_losses(command: &Command<'_>, file: &ClusterFile, leaving: &[String]) -> Result<(), Failure> {
+    let control_planes =
+        ClusterFile { hosts: file.present(Role::ControlPlane).cloned().collect(), ..file.clone() };
+    let arrival = connect(command, &control_planes)?;
+    let mut plan = Plan {
+        steps: leaving.iter().map(|name| Step::new(name, Action::Remove)).collect(),
+        member: member(file, &arrival.hosts).map(|host| host.name.clone()),
+        ..Plan::default()
+    };
+    // A machine that cannot be reached leaves without a drain, so only the whole plan can refuse.
+    match arrival.fleet.foresee_drains(command.context.host, &mut plan) {
+        Ok(()) | Err(FleetError::DrainBlocked { .. }) => {}
+        Err(error) => return Err(error.into()),
+    }
+    let notes = drains::text(&plan.drains);
+    if !notes.is_empty() {
+        command.context.say(notes.trim_start());
+    }
     Ok(())
 }
 

@@ -1,0 +1,184 @@
+//! Asks the cluster what the drains of a plan would meet, and refuses a plan that is certain to be blocked.
+
+use std::collections::BTreeSet;
+
+use host::diagnostic::Fault;
+use host::{Diagnostic, Observe};
+use kubeadm::actions::node::drain::Losses;
+use kubeadm::actions::node::drain::forecast::{
+    Concern, DrainEffect, DrainFinding, DrainForecast, PlannedDrains,
+};
+use lifecycle::node::requests::ForeseeDrains;
+
+use super::wait_for::require_program;
+use crate::FleetError;
+use crate::file::{DrainSettings, State};
+use crate::hosts::Fleet;
+use crate::plan::{Action, Plan};
+
+/// At most this many findings of one kind are shown as text.
+pub const MAX_SHOWN_FINDINGS: usize = 20;
+
+/// What is known of the drains of a plan. Pods come and go, so it is no part of what a saved plan binds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DrainOutlook {
+    /// The command that must succeed before each drain. Empty if there is none, or if no node is drained.
+    pub wait_for: Vec<String>,
+    /// What would be lost, and what may block.
+    pub forecast: DrainForecast,
+    /// Why the cluster could not be asked.
+    pub unknown: Option<String>,
+}
+
+impl Fleet<'_> {
+    /// Adds the outlook of its drains to a plan, and fails if one of them cannot succeed. `here` is this machine.
+    pub fn foresee_drains(&self, here: &dyn Observe, plan: &mut Plan) -> Result<(), FleetError> {
+        let (settings, planned) = (&self.file.drain, self.planned_drains(plan));
+        if planned.drained.is_empty() && planned.leaving.is_empty() {
+            return Ok(());
+        }
+        if !planned.drained.is_empty() {
+            require_program(here, &settings.wait_for)?;
+            plan.drains.wait_for.clone_from(&settings.wait_for.words);
+        }
+        let Some(member) = plan.member.as_ref().and_then(|name| self.connections.get(name)) else {
+            return Ok(());
+        };
+        match member.query(&ForeseeDrains(planned)) {
+            Ok(forecast) => plan.drains.forecast = forecast,
+            Err(error) => plan.drains.unknown = Some(Diagnostic::of(&error).one_line()),
+        }
+        doubt_removals(plan);
+        refuse_blocked(settings, &plan.drains.forecast.findings)
+    }
+
+    fn planned_drains(&self, plan: &Plan) -> PlannedDrains {
+        let hosts_with = |is_meant: fn(Action) -> bool| -> BTreeSet<String> {
+            plan.steps.iter().filter(|step| is_meant(step.action)).map(|step| step.host.clone()).collect()
+        };
+        let mut drained =
+            hosts_with(|action| action.drains() || matches!(action, Action::Maintain | Action::Remove));
+        // Later versions reach all nodes, also those that have the version of this stage already.
+        if !plan.then.is_empty() {
+            let present = self.file.hosts.iter().filter(|host| host.state == State::Present);
+            drained.extend(
+                present.map(|host| host.name.clone()).filter(|name| self.connections.contains_key(name)),
+            );
+        }
+        let leaving =
+            hosts_with(|action| matches!(action, Action::Remove | Action::FinishRemoval | Action::Forget));
+        PlannedDrains { drained, leaving, losses: self.file.drain.losses() }
+    }
+}
+
+/// Add-ons change before nodes leave, and that may remove the Pod or the budget that is in the way.
+fn doubt_removals(plan: &mut Plan) {
+    let changes_add_ons = [Action::ApplyManifests, Action::RemoveManifests, Action::SizeAddons];
+    if !plan.steps.iter().any(|step| changes_add_ons.contains(&step.action)) {
+        return;
+    }
+    let is_removed =
+        |node: &String| plan.steps.iter().any(|step| step.action == Action::Remove && step.host == *node);
+    for finding in &mut plan.drains.forecast.findings {
+        if finding.effect == DrainEffect::Blocks && finding.node.as_ref().is_some_and(is_removed) {
+            finding.effect = DrainEffect::MayBlock;
+        }
+    }
+}
+
+fn refuse_blocked(settings: &DrainSettings, findings: &[DrainFinding]) -> Result<(), FleetError> {
+    let blocking: Vec<&DrainFinding> =
+        findings.iter().filter(|it| it.effect == DrainEffect::Blocks).collect();
+    if blocking.is_empty() {
+        return Ok(());
+    }
+    let fault = |finding: &&DrainFinding| {
+        let remedy =
+            remedy_for_budget(&finding.concern).map(|remedy| format!("; {remedy}")).unwrap_or_default();
+        Fault {
+            place: finding.node.clone(),
+            message: format!("{}{remedy}", finding.message),
+            suggestion: None,
+        }
+    };
+    let mut faults: Vec<Fault> = blocking.iter().take(MAX_SHOWN_FINDINGS).map(fault).collect();
+    if blocking.len() > faults.len() {
+        let message = format!("and {} more", blocking.len() - faults.len());
+        faults.push(Fault { place: None, message, suggestion: None });
+    }
+    let has = |concern: Concern| blocking.iter().any(|finding| finding.concern == concern);
+    let needed = Losses { local_data: has(Concern::EmptyDir), unmanaged: has(Concern::Unmanaged) };
+    let help = if needed == Losses::default() {
+        "change these budgets, and run the command again".into()
+    } else {
+        format!(
+            "save what you need; to accept the losses, set this in the cluster file: {}",
+            settings.render_with(needed)
+        )
+    };
+    Err(FleetError::DrainBlocked { faults, help })
+}
+
+fn remedy_for_budget(concern: &Concern) -> Option<String> {
+    match concern {
+        Concern::UnmeetableBudget { namespace, name } => Some(format!(
+            r#"add replicas, or run: kubectl -n {namespace} patch poddisruptionbudget {name} --type merge -p '{{"spec":{{"minAvailable":null,"maxUnavailable":1}}}}'"#
+        )),
+        Concern::SeveralBudgets { namespace, names } => Some(format!(
+            "keep only one, for example: kubectl -n {namespace} delete poddisruptionbudget {}",
+            names.get(1..)?.join(" ")
+        )),
+        Concern::ExhaustedBudget { .. } | Concern::LocalVolume | Concern::Unmanaged | Concern::EmptyDir => {
+            None
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use host::Explain;
+
+    use super::*;
+    use crate::file::ClusterFile;
+    use crate::plan::Step;
+
+    fn settings(line: &str) -> DrainSettings {
+        let head = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: v1.37.0\nhosts: [{name: cp1, role: control-plane}]";
+        ClusterFile::parse(Path::new("c"), &format!("{head}\n{line}\n")).unwrap().drain
+    }
+
+    fn finding(effect: DrainEffect, concern: Concern) -> DrainFinding {
+        DrainFinding { effect, concern, node: Some("w1".into()), message: "m".into() }
+    }
+
+    #[test]
+    fn the_advised_line_keeps_the_other_settings() {
+        let before = settings("drain: {force: true, timeout: 5m, waitFor: [./ready, 'a, b']}");
+        let error = refuse_blocked(&before, &[finding(DrainEffect::Blocks, Concern::EmptyDir)]).unwrap_err();
+        let after = settings(error.help().unwrap().split_once("file: ").unwrap().1);
+        assert_eq!(after.losses(), Losses { local_data: true, unmanaged: true });
+        assert_eq!(
+            (after.timeout_or_default().as_secs(), after.wait_for.words),
+            (300, before.wait_for.words)
+        );
+    }
+
+    #[test]
+    fn only_what_is_certain_is_refused() {
+        let budget = Concern::UnmeetableBudget { namespace: "n".into(), name: "b".into() };
+        let refusal = |actions: &[Action], effect| {
+            let mut plan =
+                Plan { steps: actions.iter().map(|it| Step::new("w1", *it)).collect(), ..Plan::default() };
+            plan.drains.forecast.findings.push(finding(effect, budget.clone()));
+            doubt_removals(&mut plan);
+            refuse_blocked(&DrainSettings::default(), &plan.drains.forecast.findings).err()
+        };
+        let faults = refusal(&[Action::Remove], DrainEffect::Blocks).unwrap().faults();
+        assert!(faults[0].message.contains("kubectl -n n patch poddisruptionbudget b "));
+        assert!(refusal(&[Action::Remove], DrainEffect::MayBlock).is_none());
+        assert!(refusal(&[Action::ApplyManifests, Action::Remove], DrainEffect::Blocks).is_none());
+        assert!(refusal(&[Action::UpgradeNode, Action::ApplyManifests], DrainEffect::Blocks).is_some());
+    }
+}

@@ -1,0 +1,78 @@
+//! The drains of a run: their forecast in the plan, the wait before each, the drain itself, and the removal that may follow.
+
+mod forecast;
+mod removal;
+mod wait_for;
+
+use std::sync::{Mutex, PoisonError};
+
+use lifecycle::node::requests::UncordonNode;
+
+pub use forecast::{DrainOutlook, MAX_SHOWN_FINDINGS};
+
+use crate::FleetError;
+use crate::apply::Site;
+use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection};
+use crate::hosts::Fleet;
+
+/// With `drain.waitFor`, lets one node at a time wait and drain, so that the command sees what the previous drain has done.
+#[derive(Debug, Default)]
+pub(crate) struct DrainQueue {
+    has_timed_out: Mutex<bool>,
+}
+
+impl Fleet<'_> {
+    /// Drains a node as soon as `drain.waitFor` allows it.
+    pub(crate) fn drain(
+        &self,
+        site: Site<'_>,
+        member: &Connection,
+        queue: &DrainQueue,
+        has_run_stopped: &dyn Fn() -> bool,
+    ) -> Result<(), FleetError> {
+        if self.file.drain.wait_for.words.is_empty() {
+            return self.drain_now(site, member);
+        }
+        let mut has_timed_out = queue.has_timed_out.lock().unwrap_or_else(PoisonError::into_inner);
+        if !*has_timed_out {
+            let waited = wait_for::wait(&self.file.drain, site, member, has_run_stopped);
+            *has_timed_out = matches!(waited, Err(FleetError::WaitTimedOut { .. }));
+            waited?;
+        }
+        if *has_timed_out || has_run_stopped() {
+            let (host, reason) = (site.host.name.clone(), "the run has stopped".into());
+            return Err(FleetError::Undrained { host, reason, help: None });
+        }
+        // The wait may have taken long enough to lose the locks.
+        site.connection.confirm_with(Some(member))?;
+        self.drain_now(site, member)
+    }
+
+    /// Drains a node. If the drain fails, uncordons the node again.
+    fn drain_now(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
+        let (settings, node) = (&self.file.drain, &site.host.name);
+        let timeout = settings.timeout.map(|timeout| format!("--timeout={timeout}"));
+        let words = ["node", "drain", node, "--temporary"].into_iter();
+        let words = words.chain(settings.allowed()).chain(timeout.as_deref());
+        // The command may print nothing for as long as the drain timeout of the cluster file.
+        let silence_timeout = COMMAND_SILENCE_TIMEOUT + settings.timeout_or_default();
+        let drained =
+            member.operate_with_timeout(silence_timeout, &words.collect::<Vec<_>>(), &[], site.event);
+        let Err(error) = drained else { return Ok(()) };
+        let uncordoned = member.query(&UncordonNode { node: node.clone() });
+        Err(match error {
+            FleetError::Command { host, command, reason, help } if uncordoned.is_err() => {
+                FleetError::Command {
+                    host,
+                    command,
+                    reason: format!("{reason}; {node} could not be uncordoned either"),
+                    help,
+                }
+            }
+            FleetError::Command { reason, help, .. } => {
+                FleetError::Undrained { host: node.clone(), reason, help }
+            }
+            other => other,
+        })
+    }
+}
