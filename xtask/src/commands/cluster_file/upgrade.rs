@@ -35,6 +35,8 @@ image=$(kubeadm config images list --kubernetes-version "$version" | grep /pause
 kubectl create deployment guarded --image="$image" --replicas=0
 kubectl patch deployment guarded --patch '{"spec":{"replicas":1,"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"w1"}}}}}'
 kubectl rollout status deployment guarded --timeout=120s
+# With a Pod that finds no node, the budget is only exhausted for now, so no plan is refused for it.
+kubectl run waiting --image="$image" --labels=app=guarded --overrides='{"spec":{"nodeSelector":{"no":"node"}}}'
 kubectl create poddisruptionbudget guarded --selector=app=guarded --min-available=1"#;
 /// Sets sizes of the add-ons, as a resizer and an administrator would.
 const RESIZE: &str = r#"set -e
