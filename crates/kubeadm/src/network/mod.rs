@@ -13,6 +13,7 @@ mod fit;
 mod former_flannel;
 mod known;
 mod manifest;
+mod namespaces;
 mod objects;
 mod packets;
 mod placement;
@@ -30,9 +31,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster::api::internal::{ClusterConfiguration, Timeouts};
-use cluster::kube::{Client, Connection, Deadline, Patience, Poll};
+use cluster::kube::{ApiError, Client, Connection, Deadline, Patience, Poll};
 
 use crate::Context;
+use crate::actions::cluster::stalled_rollout::continue_rollout;
 use crate::config::load;
 use crate::config::stored_config::StoredMaps;
 
@@ -41,6 +43,7 @@ pub use apply::{Applied, ApplyRequest, Change, apply, require};
 pub use configurations::{first as configuration, is_set_up};
 pub use error::NetworkError;
 pub use known::CHOICES;
+pub(crate) use namespaces::namespaces;
 pub(crate) use placement::{Placement, placement};
 pub use policies::NetworkPolicies;
 pub use ranges::choose as choose_range;
@@ -85,7 +88,7 @@ pub async fn status(
     let found = if patience.is_zero() {
         status::observe(&client).await?
     } else {
-        wait(context, &client, "the network", patience).await?
+        wait(context, &client, "the network", patience, Rollout::Watched).await?
     };
     let mut for_windows = Vec::new();
     if let Some((namespace, _)) = found.plugin.as_ref().and_then(|plugin| plugin.daemon_set.split_once('/')) {
@@ -116,17 +119,36 @@ async fn cluster_configuration(
     Ok(load::stored(context, &stored, &mut warnings)?.cluster)
 }
 
+/// The part of a command in the update of the plugin's Pods.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rollout {
+    Watched,
+    /// The command has applied the manifest, and continues the update if lost nodes stall it.
+    Driven,
+}
+
+async fn observe_rollout(client: &Client, rollout: Rollout) -> Result<NetworkStatus, ApiError> {
+    let found = status::observe(client).await?;
+    if rollout == Rollout::Driven && found.nodes.iter().any(|node| node.kubelet == Kubelet::Lost) {
+        for daemon_set in agents(client).await? {
+            continue_rollout(client, &daemon_set).await?;
+        }
+    }
+    Ok(found)
+}
+
 /// Waits until the plugin, the nodes and DNS are ready.
 async fn wait(
     context: Context<'_>,
     client: &Client,
     awaited: &str,
     limit: Duration,
+    rollout: Rollout,
 ) -> Result<NetworkStatus, NetworkError> {
     let deadline = Deadline::after(limit).told_to(&context.reporter);
     let mut patience = Patience::with(awaited, deadline, Poll::patient());
     loop {
-        let obstacle = match patience.attempt(status::observe(client)).await {
+        let obstacle = match patience.attempt(observe_rollout(client, rollout)).await {
             Ok(status) => match status.obstacle() {
                 Some(obstacle) => obstacle,
                 None => return Ok(status),

@@ -8,4 +8,6 @@ pub(crate) mod coredns;
 pub(crate) mod download_certs;
 pub(crate) mod first_leases;
 pub mod kubelet_access;
+pub mod stalled_rollout;
 pub(crate) mod upload_certs;
+pub mod workload_hold;

@@ -1,6 +1,7 @@
 //! Decides whether applied objects are ready.
 
 use cluster::kube::{ApiError, ObjectPath};
+use kubeadm::actions::cluster::stalled_rollout::continue_rollout;
 use kubeadm::config::object_file::kind;
 use kubeadm::network::{Kubelet, trouble};
 use kubeadm::observed::node_object::{condition, is_ready};
@@ -51,6 +52,9 @@ impl Cluster {
         }
         let lost_pods = if id.kind == "DaemonSet" { self.lost_pods(id, &object).await? } else { 0 };
         let Some(reason) = shortfall(&object, lost_pods) else { return Ok(None) };
+        if lost_pods > 0 {
+            continue_rollout(&self.client, &object).await?;
+        }
         let cause =
             self.trouble_of_pods(id, &object).await?.map(|cause| format!("; {cause}")).unwrap_or_default();
         Ok(Some((reason + &cause, false)))

@@ -83,7 +83,7 @@ impl Request for ApplyObjects {
     }
 }
 
-/// Returns the obstacle of the first object that is not ready.
+/// Returns the obstacle of the first object that is not ready. If lost nodes have stalled its update, continues that.
 #[derive(Serialize, Deserialize)]
 pub struct CheckReadiness(pub Vec<ObjectId>);
 
