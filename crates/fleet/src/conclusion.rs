@@ -23,7 +23,9 @@ impl RunSummary {
             return Ok(self.done);
         }
         let unfinished = plan.steps.iter().filter(|step| !self.done.contains(step)).map(|step| &step.host);
-        let left: BTreeSet<&String> = unfinished.chain(self.failed.iter().map(|(host, _)| host)).collect();
+        let (failed, off) =
+            (self.failed.iter().map(|(host, _)| host), plan.left_out.iter().map(|it| &it.host));
+        let left: BTreeSet<&String> = unfinished.chain(failed).chain(off).collect();
         let hosts =
             file.hosts.iter().map(|host| &host.name).filter(|name| left.contains(*name)).cloned().collect();
         Err(FailedRun { summary: self, partly: FleetError::Partly { hosts, all: file.hosts.len() } })

@@ -24,9 +24,10 @@ use lifecycle::settings::KnownNode;
 use lifecycle::settings::requests::ListNodes;
 
 use crate::FleetError;
-use crate::agent::{HEARTBEAT_TIMEOUT, Served};
-use crate::connection::{Connection, Upload, require_free};
+use crate::agent::{HEARTBEAT_INTERVAL, Served};
+use crate::connection::{Connection, Upload, is_unresponsive, require_free};
 use crate::file::{ClusterFile, HostSpec, Role, Ssh, State, own_notation};
+use crate::off_workers::OffWorker;
 use crate::plan::{Edited, FleetState, Plan, member};
 use crate::programs::Programs;
 use crate::reach::{self, Way};
@@ -72,22 +73,36 @@ pub struct Arrival<'a> {
     pub hosts: BTreeMap<String, Dated>,
     /// The hosts that were not reached, each with its error.
     pub errors: Vec<(&'a HostSpec, FleetError)>,
+    /// Those of them at whose address no SSH server responds. The others have another host key, refuse the login, or are unfit.
+    pub unresponsive: BTreeSet<String>,
+    /// The workers that [`Self::leave_out_off_workers`] has found to be off, now or in an earlier stage.
+    pub off: Vec<OffWorker>,
 }
 
 impl<'a> Arrival<'a> {
-    /// Gathers the state of the cluster. Fails if a host that is not marked `absent` was not reached. `on_wait` is
-    /// called with the host and the command when a leftover command has to be waited for.
+    /// Uses the connections for another file with the same hosts.
+    pub(crate) fn for_stage(self, file: &'a ClusterFile) -> Self {
+        Self { fleet: Fleet { file, ..self.fleet }, ..self }
+    }
+
+    /// Gathers the state of the cluster. Fails if a host was not reached, unless it is marked `absent` or is a worker that is off.
+    /// `on_wait` is called with the host and the command when a leftover command has to be waited for.
     pub fn complete(
-        self,
+        mut self,
         on_wait: impl Fn(&str, &str) + Sync,
     ) -> Result<(Fleet<'a>, FleetState), FleetError> {
         // A machine that is gone can leave the cluster.
-        let (absent, present): (Vec<_>, Vec<_>) =
-            self.errors.into_iter().partition(|(host, _)| host.state == State::Absent);
-        if let Some(error) = FleetError::join(present.into_iter().map(|(_, error)| error).collect()) {
+        self.errors.retain(|(host, _)| host.state == State::Present);
+        if self.errors.iter().any(|(host, _)| self.unresponsive.contains(&host.name)) {
+            let nodes = self.fleet.nodes(&self.hosts).ok();
+            self.leave_out_off_workers(nodes.as_deref());
+        }
+        if let Some(error) = FleetError::join(self.errors.into_iter().map(|(_, error)| error).collect()) {
             return Err(error);
         }
-        let silent = absent.into_iter().map(|(host, _)| host.name.clone()).collect();
+        let absent = self.fleet.file.hosts.iter().filter(|host| host.state == State::Absent);
+        let silent =
+            absent.map(|host| host.name.clone()).filter(|name| !self.hosts.contains_key(name)).collect();
         let hosts = self.fleet.wait_for_leftovers(self.hosts, on_wait)?;
         if let Some((host, _)) = hosts.iter().find(|(_, (facts, _))| facts.restore.is_halted) {
             let reason = format!("an unfinished `cluster restore` has halted the etcd member of {host}");
@@ -97,24 +112,33 @@ impl<'a> Arrival<'a> {
                 help: Condition::Halted.advice(),
             });
         }
-        let seen = self.fleet.survey(hosts, silent)?;
+        let seen = FleetState { off: self.off, ..self.fleet.survey(hosts, silent)? };
         Ok((self.fleet, seen))
     }
 }
 
 impl<'a> Fleet<'a> {
-    /// Connects to every host and gathers its facts.
-    pub fn connect(file: &'a ClusterFile, sockets: &Path, programs: &Programs) -> Arrival<'a> {
-        Self::connect_with(file, &|host| Connection::open(host, sockets, programs))
+    /// Connects to every host that is not `skipped`, and gathers its facts.
+    pub fn connect(
+        file: &'a ClusterFile,
+        skipped: &BTreeSet<String>,
+        sockets: &Path,
+        programs: &Programs,
+    ) -> Arrival<'a> {
+        let open = |host: &HostSpec| Connection::open(host, sockets, programs);
+        Self::connect_with(file, skipped, &open, &|host| is_unresponsive(host, sockets))
     }
 
-    /// Like [`Self::connect`], with the function that opens one connection.
+    /// Like [`Self::connect`], with the functions that open one connection, and that probe a host if that has failed.
     pub(crate) fn connect_with(
         file: &'a ClusterFile,
+        skipped: &BTreeSet<String>,
         open: &(impl Fn(&HostSpec) -> Result<(Connection, HostFacts), FleetError> + Sync),
+        is_unresponsive: &(dyn Fn(&HostSpec) -> bool + Sync),
     ) -> Arrival<'a> {
         let open = |host: &&'a HostSpec| open(host).map(|(found, facts)| (found, dated(facts)));
-        let (first, others) = by_login(&file.hosts);
+        let is_wanted = |host: &&HostSpec| !skipped.contains(&host.name) && !has_lost_its_address(file, host);
+        let (first, others) = by_login(file.hosts.iter().filter(is_wanted));
         let (mut connections, mut hosts) = (BTreeMap::new(), BTreeMap::new());
         let mut reach = |wanted: &[&'a HostSpec], limit: usize| {
             let opened = wanted.iter().copied().zip(in_parallel(wanted, limit, open));
@@ -130,12 +154,18 @@ impl<'a> Fleet<'a> {
         };
         let mut errors = reach(&first, PARALLEL_QUERIES);
         errors.extend(reach(&others, PARALLEL_QUERIES));
+        let failed: Vec<&HostSpec> = errors.iter().map(|(host, _)| *host).collect();
+        let probe = |host: &&HostSpec| is_unresponsive(host).then(|| host.name.clone());
+        let unresponsive: BTreeSet<String> =
+            in_parallel(&failed, SAFE_PARALLEL_LOGINS, probe).into_iter().flatten().collect();
         // If `~/.ssh/config` routes all hosts through one server, it may have refused some of the concurrent logins.
         if file.hosts.len() > SAFE_PARALLEL_LOGINS {
-            let again: Vec<&HostSpec> = errors.iter().map(|(host, _)| *host).collect();
-            errors = reach(&again, SAFE_PARALLEL_LOGINS);
+            let again = Vec::from_iter(failed.into_iter().filter(|host| !unresponsive.contains(&host.name)));
+            errors.retain(|(host, _)| unresponsive.contains(&host.name));
+            errors.extend(reach(&again, SAFE_PARALLEL_LOGINS));
         }
-        Arrival { fleet: Self { file, connections: Arc::new(connections) }, hosts, errors }
+        let fleet = Self { file, connections: Arc::new(connections) };
+        Arrival { fleet, hosts, errors, unresponsive, off: Vec::new() }
     }
 
     /// Gathers the state of all hosts and of the cluster again.
@@ -144,7 +174,8 @@ impl<'a> Fleet<'a> {
         earlier: &FleetState,
         on_wait: impl Fn(&str, &str) + Sync,
     ) -> Result<FleetState, FleetError> {
-        self.survey(self.facts(on_wait)?, earlier.silent.clone())
+        let seen = self.survey(self.facts(on_wait)?, earlier.silent.clone())?;
+        Ok(FleetState { off: earlier.off.clone(), ..seen })
     }
 
     /// Gathers the facts of all hosts again, without querying the cluster.
@@ -369,7 +400,7 @@ impl<'a> Fleet<'a> {
         let (stop, end) = mpsc::channel();
         let connections = self.connections.clone();
         let heartbeats = thread::spawn(move || {
-            while end.recv_timeout(HEARTBEAT_TIMEOUT / 4) == Err(RecvTimeoutError::Timeout) {
+            while end.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 connections.values().for_each(Connection::beat);
             }
         });
@@ -402,15 +433,25 @@ impl<'a> Fleet<'a> {
     }
 }
 
+/// Whether this is an absent worker whose address leads to its replacement, a present host of the file.
+fn has_lost_its_address(file: &ClusterFile, host: &HostSpec) -> bool {
+    fn way(host: &HostSpec) -> (&String, Option<u16>, &Option<String>, &BTreeMap<String, String>) {
+        let Ssh { address, port, jump, options, .. } = &host.ssh;
+        (address.as_ref().unwrap_or(&host.name), *port, jump, options)
+    }
+    let has_address = |other: &HostSpec| other.state == State::Present && way(other) == way(host);
+    host.state == State::Absent && host.role == Role::Worker && file.hosts.iter().any(has_address)
+}
+
 /// Splits the hosts into those that open a shared connection to a jump host, one for each combination of jump host, key
 /// and options, and all others.
-fn by_login<'a>(hosts: &'a [HostSpec]) -> (Vec<&'a HostSpec>, Vec<&'a HostSpec>) {
+fn by_login<'a>(hosts: impl IntoIterator<Item = &'a HostSpec>) -> (Vec<&'a HostSpec>, Vec<&'a HostSpec>) {
     let mut known = BTreeSet::new();
     let is_first = |host: &&'a HostSpec| {
         let Ssh { jump, key, options, .. } = &host.ssh;
         jump.is_some() && known.insert((jump, key, options))
     };
-    hosts.iter().partition(is_first)
+    hosts.into_iter().partition(is_first)
 }
 
 /// Returns all values or, if anything failed, the combined errors.

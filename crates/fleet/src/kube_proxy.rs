@@ -73,6 +73,11 @@ impl Fleet<'_> {
     pub(crate) fn configure_kube_proxy(&self, site: Site<'_>, settings: String) -> Result<(), FleetError> {
         site.connection.query(&ConfigureKubeProxy { settings })?;
         site.begin("kube-proxy on all nodes");
+        self.require_kube_proxy(site)
+    }
+
+    /// Fails unless all nodes that are not lost get the current Pod of kube-proxy.
+    pub(crate) fn require_kube_proxy(&self, site: Site<'_>) -> Result<(), FleetError> {
         let Some(Obstacle { reason, .. }) = self.wait_for_kube_proxy(site)? else { return Ok(()) };
         let help = "see which Pod fails: kubectl --namespace kube-system get pods --selector k8s-app=kube-proxy --output wide";
         Err(FleetError::Command {

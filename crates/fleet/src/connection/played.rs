@@ -1,9 +1,10 @@
 //! Hosts that a unit test plays, without SSH and without processes.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::process::Child;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -19,6 +20,9 @@ use crate::hosts::{Arrival, Fleet};
 
 /// A response with this reason breaks the connection, so that later calls fail too.
 pub(crate) const BROKEN: &str = "the connection has ended";
+
+/// A host that gives this reason for its facts has no SSH server.
+pub(crate) const OFF: &str = "no route to host";
 
 /// What a played host is asked to do. The test responds with a value, or with the reason for a failure.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -67,13 +71,26 @@ impl<'a> Fleet<'a> {
         file: &'a ClusterFile,
         respond: impl Fn(&str, Call<'_>) -> Result<Value, String> + Send + Sync + 'static,
     ) -> Arrival<'a> {
-        let respond = Arc::new(respond);
-        Self::connect_with(file, &|host: &HostSpec| {
+        Self::played_except(file, &BTreeSet::new(), respond)
+    }
+
+    /// Like [`Self::played`], without trying the `skipped` hosts.
+    pub(crate) fn played_except(
+        file: &'a ClusterFile,
+        skipped: &BTreeSet<String>,
+        respond: impl Fn(&str, Call<'_>) -> Result<Value, String> + Send + Sync + 'static,
+    ) -> Arrival<'a> {
+        let (respond, off) = (Arc::new(respond), Mutex::new(BTreeSet::new()));
+        let open = |host: &HostSpec| {
             let (name, respond) = (host.name.clone(), respond.clone());
             let connection = Connection::played(&host.name, move |call| respond(&name, call));
-            let facts = connection.query(&ObserveFacts)?;
-            Ok((connection, facts))
-        })
+            let facts = connection.query(&ObserveFacts);
+            if facts.as_ref().is_err_and(|error| error.to_string().contains(OFF)) {
+                off.lock().unwrap().insert(host.name.clone());
+            }
+            facts.map(|facts| (connection, facts))
+        };
+        Self::connect_with(file, skipped, &open, &|host| off.lock().unwrap().contains(&host.name))
     }
 }
 

@@ -1,5 +1,6 @@
 //! What `cluster apply` needs of the program that runs it.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use kubeadm::actions::bundled::Pin;
@@ -10,6 +11,7 @@ use crate::bundles::WantedBundle;
 use crate::conclusion::FailedRun;
 use crate::file::ClusterFile;
 use crate::hosts::Arrival;
+use crate::off_workers::LeftOut;
 use crate::plan::{Plan, Step};
 use crate::run::HostEvent;
 
@@ -22,8 +24,12 @@ pub trait Operator: Sync {
     /// The result of a plan whose steps have all succeeded.
     type Report;
 
-    /// Connects to all hosts of the file.
-    fn connect<'f>(&self, file: &'f ClusterFile) -> Result<Arrival<'f>, Self::Error>;
+    /// Connects to the hosts of the file that are not `skipped`.
+    fn connect<'f>(
+        &self,
+        file: &'f ClusterFile,
+        skipped: &BTreeSet<String>,
+    ) -> Result<Arrival<'f>, Self::Error>;
 
     /// The description of this run that other runs see when they try to take its locks.
     fn holder(&self) -> String;
@@ -49,6 +55,9 @@ pub trait Operator: Sync {
 
     /// Shows that the plan has succeeded with these steps.
     fn end(&self, story: Self::Story, plan: &Plan, done: &[Step]) -> Self::Report;
+
+    /// Turns the last report of a run into its error, because it has left out workers.
+    fn end_partly(&self, report: Self::Report, left_out: LeftOut) -> Self::Error;
 }
 
 /// What a plan achieves.
@@ -67,6 +76,8 @@ pub enum Purpose {
 pub enum Confirmation {
     /// The plan that was just shown.
     Plan,
+    /// The same, and the plan has a note that the backups get another key.
+    PlanWithOtherKey,
     /// A node gets files for its API server that the sandbox could not try.
     UntriedFiles,
 }

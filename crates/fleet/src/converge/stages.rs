@@ -7,8 +7,8 @@ use kubeadm::actions::bundled::manifest;
 use super::{Convergence, Operator};
 use crate::FleetError;
 use crate::file::{Bundles, ClusterFile, State};
-use crate::hosts::Arrival;
-use crate::plan::{FleetState, minor_versions_before, oldest};
+use crate::hosts::{Arrival, Fleet};
+use crate::plan::{FleetState, minor_versions_before};
 
 /// The way to the user's cluster file.
 pub(super) struct Stages<'f> {
@@ -28,21 +28,22 @@ impl Stages<'_> {
 
 impl<O: Operator> Convergence<'_, O> {
     /// Finds the stages: those of the named bundles, or else one for each minor version that the nodes would leave out. Also returns the
-    /// connections for the user's file, if they are open and no stage comes before it.
+    /// connections for the user's file, if they are open. They serve the first stage.
     pub(super) fn stages<'f>(
         &self,
         file: &'f ClusterFile,
     ) -> Result<(Stages<'f>, Option<Arrival<'f>>), O::Error> {
         if !file.bundle.0.is_empty() || !file.upgrade_through.is_empty() {
-            return Ok((Stages { before: self.stages_of_bundles(file)?, last: file }, None));
+            return self.stages_of_bundles(file);
         }
-        let arrival = self.operator.connect(file)?;
-        let before = stages_of_minor_versions(&arrival)?;
-        let connected = before.is_empty().then_some(arrival);
-        Ok((Stages { before, last: file }, connected))
+        let arrival = self.connect(file, None, &FleetState::default())?;
+        Ok((Stages { before: stages_of_minor_versions(&arrival)?, last: file }, Some(arrival)))
     }
 
-    fn stages_of_bundles(&self, file: &ClusterFile) -> Result<Vec<ClusterFile>, O::Error> {
+    fn stages_of_bundles<'f>(
+        &self,
+        file: &'f ClusterFile,
+    ) -> Result<(Stages<'f>, Option<Arrival<'f>>), O::Error> {
         let target: Option<KubernetesVersion> = file.kubernetes_version.parse().ok();
         let mut between = Vec::new();
         for bundle in &file.upgrade_through {
@@ -58,13 +59,12 @@ impl<O: Operator> Convergence<'_, O> {
             between.push((parsed, version, bundle));
         }
         if between.is_empty() {
-            return Ok(Vec::new());
+            return Ok((Stages { before: Vec::new(), last: file }, None));
         }
         between.sort_by(|(a, ..), (b, ..)| a.precedence(b));
-        let arrival = self.operator.connect(file)?;
-        let (_, seen) = arrival.complete(|host, command| self.report_wait(host, command))?;
-        let is_ahead =
-            |version: &KubernetesVersion| oldest(&seen.hosts).is_some_and(|it| it.minor < version.minor);
+        let arrival = self.connect(file, None, &FleetState::default())?;
+        let needed = minor_versions_before(&arrival.hosts, target.map_or(0, |version| version.minor));
+        let is_ahead = |version: &KubernetesVersion| needed.iter().any(|(minor, _)| *minor == version.minor);
         let mut stages: Vec<ClusterFile> = Vec::new();
         for (_, version, bundle) in between.into_iter().filter(|(version, ..)| is_ahead(version)) {
             match stages.last_mut().filter(|stage| stage.kubernetes_version == version) {
@@ -82,9 +82,9 @@ impl<O: Operator> Convergence<'_, O> {
                 .iter()
                 .chain([file])
                 .filter(|stage| !stage.bundle.0.is_empty())
-                .try_for_each(|stage| require_bundles(stage, &seen))?;
+                .try_for_each(|stage| require_bundles(stage, &arrival.fleet))?;
         }
-        Ok(stages)
+        Ok((Stages { before: stages, last: file }, Some(arrival)))
     }
 }
 
@@ -114,9 +114,9 @@ fn stages_of_minor_versions(arrival: &Arrival<'_>) -> Result<Vec<ClusterFile>, F
 }
 
 /// Fails before the first stage if a host has no bundle for one of the stages.
-fn require_bundles(stage: &ClusterFile, seen: &FleetState) -> Result<(), FleetError> {
+fn require_bundles(stage: &ClusterFile, fleet: &Fleet<'_>) -> Result<(), FleetError> {
     for host in stage.hosts.iter().filter(|host| host.state == State::Present) {
-        if let Some(processor) = seen.processors.get(&host.name)
+        if let Some(processor) = fleet.connections.get(&host.name).map(|connection| connection.processor)
             && stage.bundle.for_processor(processor).is_none()
         {
             let version = &stage.kubernetes_version;

@@ -15,6 +15,7 @@ use crate::FleetError;
 use crate::drift::{Difference, Kind};
 use crate::file::{HostSpec, Role, State};
 use crate::hosts::{Arrival, PARALLEL_QUERIES, all};
+use crate::off_workers::START_OR_REMOVE;
 use crate::plan::{Action, Basis, FleetState, Note, Plan, Step};
 
 /// What the nodes have to change for the addresses of the file.
@@ -46,9 +47,11 @@ impl Arrival<'_> {
         };
         let faults: Vec<_> = unreached.flat_map(reasons).collect();
         if !faults.is_empty() {
-            let help = "addresses change only while all hosts can be reached. If `ssh` knows a host by its former address, give it \
-                        ssh.options: {HostKeyAlias: FORMER-ADDRESS}";
-            return Err(FleetError::Unreachable { faults, help: Some(help.into()) });
+            let help = format!(
+                "addresses change only while all hosts can be reached; {START_OR_REMOVE}. If `ssh` knows a host by its former \
+                 address, give it ssh.options: {{HostKeyAlias: FORMER-ADDRESS}}"
+            );
+            return Err(FleetError::Unreachable { faults, help: Some(help) });
         }
         let known = self.known_nodes()?;
         detection::require_known_machines(file, &self.hosts, &known)?;

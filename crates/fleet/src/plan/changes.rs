@@ -173,6 +173,10 @@ impl Consequences {
             this.note(None, PROVIDER, message, help);
             wanted.clone_from(former);
         }
+        // A worker that is off may be the last node that an interrupted run has not moved.
+        if let Some(next) = remembered.get(NEXT_ENDPOINT).filter(|_| !seen.off.is_empty()) {
+            fields.insert(NEXT_ENDPOINT.into(), next.clone());
+        }
         for unapplied in &seen.addons.unapplied {
             fields.remove(&unapplied.size.name);
         }

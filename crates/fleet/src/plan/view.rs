@@ -233,11 +233,12 @@ impl<'a> View<'a> {
         Ok(actions)
     }
 
-    /// Returns the action for a host that is marked `absent` and is unreachable.
+    /// Returns the action for a host that is unreachable. Only one that is marked `absent` can have one.
     pub(super) fn gone(&self, host: &HostSpec) -> Result<Option<Action>, String> {
         match Remnant::of(self.file, self.seen, host).filter(|_| self.seen.silent.contains(&host.name)) {
             Some(Remnant::Node(node)) if node.is_ready => {
-                Err("it cannot be reached, but its kubelet reports to the cluster; make `ssh` work first"
+                Err("it cannot be reached, but its kubelet reports to the cluster; make `ssh` work first, or, if it is off, wait \
+                     about a minute until its Node is NotReady"
                     .into())
             }
             Some(Remnant::Node(_) | Remnant::LostMember) => Ok(Some(Action::Forget)),
@@ -359,7 +360,7 @@ impl<'a> View<'a> {
             host: Some(host.name.clone()),
             field: "kubeadm".into(),
             message: "has an IPv6 range, but this host was prepared without IPv6 forwarding".into(),
-            help: "on the host, repeat `kubewright node prepare` with --ipv6, or set net.ipv6.conf.all.forwarding=1 permanently"
+            help: "on the host, run `kubewright node prepare --ipv6` with its former flags, or set net.ipv6.conf.all.forwarding=1 permanently"
                 .into(),
         })
     }

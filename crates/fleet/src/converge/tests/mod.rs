@@ -2,6 +2,7 @@
 
 mod cluster;
 mod failures;
+mod off_workers;
 mod user;
 
 use ::cluster::release::Release;

@@ -1,6 +1,6 @@
 //! A user who applies a file to a cluster in memory, and a record of everything that happens meanwhile.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -14,10 +14,11 @@ use super::cluster::{Cluster, Sessions, name_of};
 use crate::FleetError;
 use crate::bundles::WantedBundle;
 use crate::conclusion::FailedRun;
-use crate::connection::played::{BROKEN, Call};
+use crate::connection::played::{BROKEN, Call, OFF};
 use crate::converge::{Confirmation, Convergence, Notice, Operator, Purpose, RejectedFiles, Scope};
 use crate::file::ClusterFile;
 use crate::hosts::{Arrival, Fleet};
+use crate::off_workers::LeftOut;
 use crate::plan::{Action, Plan, Step};
 use crate::run::HostEvent;
 
@@ -34,6 +35,8 @@ pub(super) enum Failure {
     Steps(FailedRun),
     Rejected(RejectedFiles),
     Declined(Confirmation),
+    /// With the steps of the last stage.
+    LeftOut(LeftOut, Vec<(String, Action)>),
 }
 
 impl From<FleetError> for Failure {
@@ -112,6 +115,7 @@ impl Log {
             Failure::Steps(run) => run.error().code().0,
             Failure::Rejected(_) => "rejected",
             Failure::Declined(_) => "declined",
+            Failure::LeftOut(error, _) => error.code().0,
         })
     }
 }
@@ -132,6 +136,9 @@ impl Shared {
         let calls = self.log.calls.entry(host.into()).or_default();
         let failing = self.failing.take_if(|(name, number, _)| name == host && *number == calls.len());
         calls.push(name_of(call));
+        if self.cluster.machines[host].is_off {
+            return Err(OFF.into());
+        }
         self.log.has_failed_early |=
             failing.is_some() && self.log.changes.is_empty() && !self.log.sessions.has_checked_all();
         match failing {
@@ -174,13 +181,14 @@ impl Operator for User<'_> {
     type Story = ();
     type Report = Vec<(String, Action)>;
 
-    fn connect<'f>(&self, file: &'f ClusterFile) -> Result<Arrival<'f>, Failure> {
+    fn connect<'f>(&self, file: &'f ClusterFile, skipped: &BTreeSet<String>) -> Result<Arrival<'f>, Failure> {
         {
             let Shared { cluster, log, .. } = &mut *self.shared();
-            log.sessions.begin(file.hosts.iter().map(|host| host.name.clone()), cluster);
+            let hosts = file.hosts.iter().map(|host| host.name.clone());
+            log.sessions.begin(hosts.filter(|host| !cluster.machines[host].is_off), cluster);
         }
         let shared = self.shared.clone();
-        Ok(Fleet::played(file, move |host, call| shared.lock().unwrap().respond(host, call)))
+        Ok(Fleet::played_except(file, skipped, move |host, call| shared.lock().unwrap().respond(host, call)))
     }
 
     fn holder(&self) -> String {
@@ -223,6 +231,10 @@ impl Operator for User<'_> {
 
     fn end(&self, (): (), _: &Plan, done: &[Step]) -> Self::Report {
         done.iter().map(|step| (step.host.clone(), step.action)).collect()
+    }
+
+    fn end_partly(&self, report: Self::Report, left_out: LeftOut) -> Failure {
+        Failure::LeftOut(left_out, report)
     }
 }
 

@@ -12,7 +12,7 @@ use lifecycle::drift::{DriftDecision, Edit};
 
 use super::operator::convergence;
 use super::plan::{HELP_TO_KEEP, edited, edits};
-use super::{Command, Failure, confirm, connect, file, holder, refuse_empty};
+use super::{Command, Failure, confirm, connect, file, holder, left_out, refuse_empty};
 use crate::cli::names;
 use crate::commands::format::format;
 use crate::render::document::Document;
@@ -37,15 +37,18 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
     let document = Document::own_kind(
         "ClusterDrift",
-        [("hosts", Document::List(plan.edits.iter().map(edited).collect()))],
+        [("hosts", Document::List(plan.edits.iter().map(edited).collect())), left_out::field(&plan.left_out)],
     );
     let rendered = format.render(&[document]).map_err(|e| Failure::of(&e))?;
     let text = match plan.edits.as_slice() {
+        [] if !plan.left_out.is_empty() => {
+            "Nobody has changed settings of the nodes that were reached.\n".to_owned()
+        }
         [] => "Nobody has changed settings of nodes since the last run.\n".to_owned(),
         all => edits(all, width),
     };
-    render::print(&rendered.unwrap_or(text));
-    let Some(choice) = choice else { return Ok(()) };
+    render::print(&rendered.unwrap_or_else(|| text + &left_out::note(&plan.left_out)));
+    let Some(choice) = choice else { return left_out::require_none(&plan.left_out) };
     let note = match choice {
         Choice::Accept => passing(&plan.edits, width),
         Choice::Revert => staying(&plan.edits, &only, width),
@@ -82,7 +85,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         }
     };
     render::print(&done);
-    Ok(())
+    left_out::require_none(&plan.left_out)
 }
 
 /// Keeps only the changes to these files and objects. An empty list keeps all.

@@ -1,5 +1,6 @@
 //! The terminal's side of `cluster apply`: its prompts, its output and its downloads.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use downloads::ContainerdChoice;
@@ -10,6 +11,7 @@ use fleet::converge::{Confirmation, Convergence, Notice, Operator, Purpose, Reje
 use fleet::file::ClusterFile;
 use fleet::hosts::Arrival;
 use fleet::identity::FileIdentity;
+use fleet::off_workers::LeftOut;
 use fleet::plan::{Plan, Step};
 use fleet::run::HostEvent;
 use host::Code;
@@ -19,12 +21,13 @@ use serde_json::Value;
 
 use super::plan::all_is_well;
 use super::story::Story;
-use super::{Command, Failure, confirm, connect, holder, waits};
+use super::{Command, Failure, confirm, connect_except, holder, left_out, waits};
 use crate::commands::bundle::published::Wanted;
 use crate::commands::bundle::{PROGRAMS, fetch, fetch_runtime};
 use crate::commands::verdict;
 use crate::render;
 
+const OTHER_KEY: &str = "\nDo this, and encrypt all new backups with the key of this file?";
 const UNTRIED_FILES: &str = "One node gets the untried files first, and goes back to its former ones if its API server does not start. Continue?";
 
 /// The user who has run a command on a cluster file.
@@ -64,8 +67,8 @@ impl Operator for Terminal<'_> {
     type Story = (Story, Purpose);
     type Report = Value;
 
-    fn connect<'f>(&self, file: &'f ClusterFile) -> Result<Arrival<'f>, Failure> {
-        connect(self.command, file)
+    fn connect<'f>(&self, file: &'f ClusterFile, skipped: &BTreeSet<String>) -> Result<Arrival<'f>, Failure> {
+        connect_except(self.command, file, skipped)
     }
 
     fn holder(&self) -> String {
@@ -79,6 +82,7 @@ impl Operator for Terminal<'_> {
     fn confirm(&self, confirmation: Confirmation) -> Result<(), Failure> {
         match confirmation {
             Confirmation::Plan => confirm(self.command),
+            Confirmation::PlanWithOtherKey => self.command.confirm(Code("cluster.not-confirmed"), OTHER_KEY),
             Confirmation::UntriedFiles => self.command.confirm(Code("cluster.not-confirmed"), UNTRIED_FILES),
         }
     }
@@ -124,6 +128,10 @@ impl Operator for Terminal<'_> {
             Purpose::PartOfCommand => "These steps are done",
         };
         story.end(done, sentence)
+    }
+
+    fn end_partly(&self, report: Value, error: LeftOut) -> Failure {
+        left_out::failure(&error, report)
     }
 }
 

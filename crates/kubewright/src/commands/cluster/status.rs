@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use fleet::file::{ClusterFile, HostSpec, Role, State};
 use fleet::hosts::Arrival;
 use fleet::plan::{FleetState, Remnant};
-use host::Code;
+use host::{Code, Explain};
 use lifecycle::settings::KnownNode;
 
 use super::{Command, Failure, connect, file};
@@ -26,13 +26,15 @@ struct Row<'a> {
     state: String,
     /// The version of the kubelet.
     version: String,
+    /// Whether this is a worker that other commands leave out.
+    is_off: bool,
 }
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let page = PageFile::wanted(command)?;
     let (_, file) = file(command)?;
-    let arrival = connect(command, &file)?;
+    let mut arrival = connect(command, &file)?;
     // The hosts are shown even if the cluster does not respond.
     let (nodes, silence) = match arrival.fleet.nodes(&arrival.hosts) {
         Ok(nodes) => (nodes, None),
@@ -41,6 +43,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let mut seen = FleetState { hosts: arrival.hosts.clone(), nodes, ..FleetState::default() };
     if silence.is_none() {
         seen.etcd_members = arrival.fleet.etcd_members(&seen.hosts);
+        arrival.leave_out_off_workers(Some(&seen.nodes));
+        seen.off = arrival.off.clone();
     }
     let nodes: BTreeMap<&str, &KnownNode> =
         seen.nodes.iter().map(|node| (node.name.as_str(), node)).collect();
@@ -63,8 +67,17 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     let message =
         format!("{} of {} hosts are not what they should be: {}", ill.len(), rows.len(), ill.join(", "));
-    let help = "see what is to be done: kubewright cluster plan FILE";
-    Err(Failure::plain(Code("status.broken"), message, Some(help.into())))
+    Err(Failure::plain(Code("status.broken"), message, Some(advice(&arrival))))
+}
+
+/// `cluster plan` refuses while a present host is neither reached nor off.
+fn advice(arrival: &Arrival<'_>) -> String {
+    let Some((host, error)) = arrival.errors.iter().find(|(host, _)| host.state == State::Present) else {
+        return "see what is to be done: kubewright cluster plan FILE".into();
+    };
+    let reason = error.faults().pop().map_or_else(|| error.to_string(), |fault| fault.message);
+    let help = error.help().map(|help| format!("\n{help}")).unwrap_or_default();
+    format!("{}: {}{help}", host.name, table::cell(&reason))
 }
 
 /// What each host that should be a node says about itself. A node of another cluster would tell of that one.
@@ -76,7 +89,9 @@ fn statuses(arrival: &Arrival<'_>, rows: &[Row<'_>]) -> Vec<HostStatus> {
         {
             (Some(answer), _) if row.state != FOREIGN => answer.map_err(|e| Failure::of(&e).reference_text),
             (_, Some((_, error))) => Err(Failure::of(error).reference_text),
-            _ => Err(row.state.clone()),
+            _ => {
+                Err(arrival.off.iter().find(|it| it.host == name).map_or(&row.state, |it| &it.reason).clone())
+            }
         };
         let complaint = (!row.is_well && row.state != UNCONFIRMED).then(|| row.state.clone());
         HostStatus { name, complaint, status }
@@ -114,7 +129,8 @@ fn row<'a>(
         Some(Remnant::Unknown(_)) => (false, "its etcd member may remain"),
     };
     let version = node.map(|node| node.version.clone()).or_else(|| facts?.kubelet.clone());
-    Row { host, is_well, state: state.into(), version: version.unwrap_or_default() }
+    let is_off = seen.off.iter().any(|worker| worker.host == host.name);
+    Row { host, is_well, state: state.into(), version: version.unwrap_or_default(), is_off }
 }
 
 fn role(host: &HostSpec) -> &'static str {
@@ -127,14 +143,16 @@ fn object(row: &Row<'_>) -> Document {
         ("role", Document::text(role(row.host))),
         ("state", Document::text(&row.state)),
         ("isWell", Document::Bool(row.is_well)),
+        ("isOff", Document::Bool(row.is_off)),
         ("kubeletVersion", Document::text(&row.version)),
     ])
 }
 
 fn text(file: &ClusterFile, rows: &[Row<'_>]) -> String {
     let row = |row: &Row<'_>| {
-        let Row { host, state, version, .. } = row;
-        format!("{}\t{}\t{}\t{state}\n", host.name, role(host), table::cell(version))
+        let Row { host, state, version, is_off, .. } = row;
+        let off = if *is_off { ", and is off" } else { "" };
+        format!("{}\t{}\t{}\t{state}{off}\n", host.name, role(host), table::cell(version))
     };
     let rows: String = rows.iter().map(row).collect();
     format!("Kubernetes {} on {} hosts\n\n{}", file.kubernetes_version, file.hosts.len(), table::align(&rows))
