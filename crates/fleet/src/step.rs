@@ -92,6 +92,12 @@ pub enum Action {
     SwitchEndpoint,
     /// Creates the cluster, with this host as its first node.
     Init,
+    /// Checks that the host has the disk space for its part in a restore.
+    CheckRoom,
+    /// Uploads the backup and its key.
+    UploadBackup,
+    /// Makes the checks of a restore that do not need the etcd members to be stopped.
+    VerifyBackup,
     /// Stops the host's etcd member of another cluster, and moves its data aside before the host is reset.
     SetAside,
     /// Lets a halted member and its control plane start again.
@@ -234,6 +240,9 @@ impl Action {
             Self::SetRegistries => "set-registries",
             Self::PlaceFiles => "place-files",
             Self::Harden => "harden",
+            Self::CheckRoom => "check-room",
+            Self::UploadBackup => "upload-backup",
+            Self::VerifyBackup => "verify-backup",
             Self::SetAside => "set-aside",
             Self::Release => "release",
             Self::Start => "start",
@@ -292,6 +301,9 @@ impl fmt::Display for Action {
             Self::SetRegistries => "set the registries",
             Self::PlaceFiles => "store the files for the API server",
             Self::Harden => "harden the host",
+            Self::CheckRoom => "check the disk space for the restore",
+            Self::UploadBackup => "receive the backup",
+            Self::VerifyBackup => "open and verify the backup",
             Self::SetAside => "stop the other cluster's etcd, and keep its data aside",
             Self::Release => "start etcd and the control plane again, with their former data",
             Self::Start => "start etcd and the control plane, with the restored data",

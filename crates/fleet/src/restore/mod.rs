@@ -1,12 +1,15 @@
 //! `cluster restore`: gives a cluster its data and one control-plane node back, whatever is left of its hosts. The rest is the
 //! work of an ordinary `cluster apply`.
 //!
-//! This file observes. `source`, `identity` and `course` decide, without side effects. `run` executes, and `clean_up` ends the run.
+//! This file observes. `source`, `identity` and `course` decide, without side effects. `preparation` and `run` execute, and `clean_up`
+//! ends the run.
 //!
+//! - Nothing is stopped or reset before every member's room is checked, and the backup is uploaded and verified. The preparation
+//!   stores no record, so a run that is killed in it leaves at most its upload, which the next run reuses or removes.
 //! - One rule says whether data may be replaced (`lifecycle/src/etcd/restore/guard.rs`). `etcd restore` asks it too.
 //! - The record lies on the host that gets the data (`lifecycle/src/etcd/restore_notes.rs`). New data has a stamp of the run, and both
 //!   arrive in one rename, so a resumed run knows whether to restore.
-//! - The other members are halted first. systemd refuses to start them until `rejoin`, `reset` or `--abort` removes their mark
+//! - The other members are halted before the data is replaced. systemd refuses to start them until `rejoin`, `reset` or `--abort` removes their mark
 //!   (`kubeadm/src/actions/etcd/halt.rs`).
 //! - No member rejoins before the first node is reconciled, because only that node has the keys of the backup.
 //! - What the hosts' commands leave to the user (`leftovers`) goes into the record, so a resumed run reports it too.
@@ -17,6 +20,7 @@ mod clean_up;
 mod course;
 mod identity;
 mod leftovers;
+mod preparation;
 mod remains;
 mod run;
 mod source;
@@ -194,8 +198,9 @@ impl Restore<'_> {
             .steps
             .pop_if(|step| step.action == Action::Init)
             .map(|step| Step::new(&step.host, Action::Refound));
-        let steps =
+        let changes =
             [clearing, founding.steps.clone(), course.steps(remains), founder.into_iter().collect()].concat();
+        let steps = [preparation::steps(file, remains, course, &changes), changes].concat();
         Ok((Plan { steps, api_servers: founding.api_servers, ..Plan::default() }, seen))
     }
 }

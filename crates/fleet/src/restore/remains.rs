@@ -73,7 +73,7 @@ impl Remains {
     }
 
     /// The hosts whose members are halted.
-    pub(super) fn halted(&self) -> Vec<&str> {
+    pub fn halted(&self) -> Vec<&str> {
         let halted = self.notes().filter(|(host, notes)| notes.is_halted && self.member(host).is_some());
         halted.map(|(host, _)| host).collect()
     }

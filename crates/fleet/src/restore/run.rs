@@ -5,12 +5,16 @@ use std::collections::BTreeSet;
 use host::parallel::in_parallel;
 use lifecycle::agent::requests::{ForgetLostNodes, ObserveFacts};
 use lifecycle::backup::Inventory;
-use lifecycle::etcd::requests::{HaltMember, RecordRestore, SetMemberAside, StartMember, StartMemberAndWait};
+use lifecycle::etcd::requests::{
+    HaltMember, RecordRestore, SetMemberAside, StartMember, StartMemberAndWait, VerifyUploadedBackup,
+};
+use lifecycle::etcd::restore::uploaded;
 use lifecycle::etcd::restore_notes::{RestoreRecord, RestoredInit, Task};
 use lifecycle::reconcile::RECONCILE_COMMAND;
 use serde_json::{Value, json};
 
 use super::leftovers::tasks_in;
+use super::preparation::is_preparation;
 use super::{BackupWish, Choice, Course, Data, Leftovers, Remains, Restore, RestoreWish};
 use crate::FleetError;
 use crate::apply::{Site, UNUSED_TOKEN, documents};
@@ -75,14 +79,19 @@ impl<'a> RestoreOrder<'a> {
         }
     }
 
-    fn source(&self, host: &str) -> Result<&'a RestoreSource, FleetError> {
+    pub(super) fn source(&self, host: &str) -> Result<&'a RestoreSource, FleetError> {
         self.source.ok_or_else(|| FleetError::unfit(host, "it needs a backup, and none was fetched", None))
     }
 }
 
 impl Restore<'_> {
-    /// Runs the steps of the plan, and removes the lost nodes.
+    /// Runs the steps that [`Self::prepare`] has left, and removes the lost nodes. No uploaded file stays.
     pub fn carry_out(&self, order: RestoreOrder<'_>) -> Result<Leftovers, FleetError> {
+        let left = self.change_hosts(order).inspect_err(|_| self.remove_uploads_after_failure())?;
+        self.remove_uploads().map(|()| left)
+    }
+
+    fn change_hosts(&self, order: RestoreOrder<'_>) -> Result<Leftovers, FleetError> {
         let record = order.record();
         let mut left = Leftovers { tasks: record.tasks.clone(), ..Leftovers::default() };
         let listed = self.nodes.file.hosts.iter().chain(&self.etcd.file.hosts).map(|host| &host.name);
@@ -92,8 +101,9 @@ impl Restore<'_> {
             left.add(&step.host, &report, &handled)?;
             Ok(report)
         };
+        let changes = order.plan.steps.iter().filter(|step| !is_preparation(step.action));
         let (clearing, rest): (Vec<&Step>, Vec<&Step>) =
-            order.plan.steps.iter().partition(|step| matches!(step.action, Action::SetAside | Action::Reset));
+            changes.partition(|step| matches!(step.action, Action::SetAside | Action::Reset));
         clearing.into_iter().try_for_each(|step| run(order, step).map(drop))?;
         let remains = order.remains.without(&order.course.displaced);
         let order = RestoreOrder { remains: &remains, ..order };
@@ -167,7 +177,7 @@ impl Restore<'_> {
         self.give_up(order.remains, &super::decide_abort(order.remains, order.wish)?, order.on_event)
     }
 
-    /// Carries out the steps of [`super::decide_abort`], and removes the records.
+    /// Carries out the steps of [`super::decide_abort`], and removes the records and the uploads.
     pub fn give_up(
         &self,
         remains: &Remains,
@@ -180,14 +190,15 @@ impl Restore<'_> {
             on_event(host, started.as_ref().map_or_else(HostEvent::Failed, |()| HostEvent::Done(*action)));
             started?;
         }
-        self.forget_records(remains)
+        self.forget_records(remains)?;
+        self.remove_uploads()
     }
 
     fn save(&self, host: &str, record: &RestoreRecord) -> Result<(), FleetError> {
         self.connection(host)?.query(&RecordRestore(record.clone()))
     }
 
-    fn step(&self, order: RestoreOrder<'_>, step: &Step) -> Result<Value, FleetError> {
+    pub(super) fn step(&self, order: RestoreOrder<'_>, step: &Step) -> Result<Value, FleetError> {
         let (connection, tell) =
             (self.connection(&step.host)?, |event: HostEvent<'_>| (order.on_event)(&step.host, event));
         let host =
@@ -212,6 +223,11 @@ impl Restore<'_> {
             }
             Action::AddImages => fleet.add_images(site, order.supplies.of(action, site)?, false),
             Action::StartProxy => fleet.start_proxy(site, &order.plan.api_servers),
+            Action::CheckRoom => node.query(&order.duty_check(&site.host.name)?),
+            Action::UploadBackup => order.upload(node),
+            Action::VerifyBackup => {
+                node.query(&VerifyUploadedBackup { force: order.wish.choice == Choice::Force })
+            }
             Action::SetAside => {
                 self.save(&site.host.name, &RestoreRecord { is_past_return: true, ..order.record() })?;
                 let former = node.query(&SetMemberAside)?;
@@ -350,8 +366,11 @@ fn with_copy(
     node: &Connection,
     work: impl FnOnce(&str, &str) -> Result<Value, FleetError>,
 ) -> Result<Value, FleetError> {
-    let [copy, key] = &order.source(&node.name)?.files;
-    let (copy, key) = (node.bring_file("copy.tar.age", copy)?, node.bring_file("copy.key", key)?);
+    // Members are halted while a verified backup is restored, so its digest is not computed once more.
+    if !order.plans(&node.name, Action::VerifyBackup) {
+        order.upload(node)?;
+    }
+    let (copy, key) = (uploaded::path(uploaded::BACKUP), uploaded::path(uploaded::KEY));
     let done = work(&copy, &key);
     let forgotten = node.forget_file(&key).and(node.forget_file(&copy));
     done.and_then(|report| forgotten.map(|()| report))

@@ -1,7 +1,7 @@
 //! What a copy holds, for a decision on the operator's machine.
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use cluster::artifacts::static_pod::Component;
 use kubeadm::Context;
@@ -25,6 +25,10 @@ pub struct Inventory {
     /// Where its etcd members served their clients.
     pub members: Vec<SocketAddr>,
     pub has_external_etcd: bool,
+    /// The data directory of its etcd member, unless etcd is external.
+    pub data_directory: Option<PathBuf>,
+    /// The size of its database, in bytes.
+    pub database_size: u64,
     /// The stored kubeadm documents, the ClusterConfiguration first.
     pub documents: Vec<Value>,
 }
@@ -33,7 +37,7 @@ impl Inventory {
     /// Decrypts and verifies all of a copy.
     pub async fn read(context: Context<'_>, file: &Path, key: &Path) -> Result<Self, RestoreError> {
         let key = sealed::read_key(context.host, key)?;
-        let (backup, _) = BackupContents::verify(context, file, &key).await.map_err(|e| match e {
+        let (backup, source) = BackupContents::verify(context, file, &key).await.map_err(|e| match e {
             RestoreError::Keys(SealError::Missing { .. }) => RestoreError::NoArchive { path: file.into() },
             other => other,
         })?;
@@ -57,6 +61,8 @@ impl Inventory {
                 .filter_map(|url| url.split_once("://")?.1.parse().ok())
                 .collect(),
             has_external_etcd: backup.manifest(Component::Etcd).is_none(),
+            data_directory: backup.manifest(Component::Etcd).and_then(|etcd| etcd.file("data-dir")),
+            database_size: source.size(),
             documents,
         })
     }

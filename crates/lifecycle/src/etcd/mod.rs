@@ -8,6 +8,7 @@ pub mod defrag;
 mod events;
 mod failing_member;
 pub(crate) mod hosts;
+pub mod preparation;
 pub mod recover;
 pub mod rejoin;
 pub mod requests;

@@ -14,7 +14,7 @@ use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::etcd::idle_learner::Learner;
 use kubeadm::actions::etcd::join_etcd::{Newcomer, announce, initial_cluster, promote};
 use kubeadm::actions::etcd::member_host::{EtcdMemberHost, stored_members};
-use kubeadm::actions::etcd::space::{self, SpaceError};
+use kubeadm::actions::etcd::space::SpaceError;
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::context::question::{Question, confirm};
@@ -23,7 +23,7 @@ use kubeadm::observed::etcd::{access, members};
 use kubeadm::observed::self_hosted;
 use kubeadm::situation::{Operation, Permit};
 
-use super::restore::RestoreError;
+use super::restore::{RestoreError, room};
 use super::returned::look_again;
 use super::standstill::Standstill;
 
@@ -45,22 +45,8 @@ pub async fn rejoin(
     context: Context<'_>,
     request: RejoinRequest<'_>,
 ) -> Result<Option<PathBuf>, RestoreError> {
-    self_hosted::refuse_without_static::<RestoreError>(context, "etcd rejoin")?;
     let host = context.host;
-    let site = EtcdMemberHost::observe_any(host)?.ok_or(RestoreError::NoMember)?;
-    let mut own = access::client(host)?;
-    if let Some(service) = site.service() {
-        if let Some(file) = &service.file {
-            let reason = format!(
-                "etcd takes its members only from {}, which belongs to its installer",
-                file.display()
-            );
-            let help = "move the data aside, run `etcdctl member add` on the restored host, and put what it prints into that file";
-            return Err(HostError::Foreign { reason, help: help.into() }.into());
-        }
-        // The API server also lists the cluster that is to be joined.
-        own = own.at(std::slice::from_ref(&site.client_url));
-    }
+    let (site, own) = observe_member(context)?;
     let standstill = Standstill::prepare(context, &site).await?;
     let client = own.at(&[request.endpoint]);
     let former = former_members(host, &client, &site).await;
@@ -111,6 +97,27 @@ pub async fn rejoin(
     Ok(former)
 }
 
+/// Returns this host's member, and a client for its former cluster. Refuses a member that cannot rejoin any cluster.
+pub(super) fn observe_member(context: Context<'_>) -> Result<(EtcdMemberHost, Client), RestoreError> {
+    self_hosted::refuse_without_static::<RestoreError>(context, "etcd rejoin")?;
+    let host = context.host;
+    let site = EtcdMemberHost::observe_any(host)?.ok_or(RestoreError::NoMember)?;
+    let mut own = access::client(host)?;
+    if let Some(service) = site.service() {
+        if let Some(file) = &service.file {
+            let reason = format!(
+                "etcd takes its members only from {}, which belongs to its installer",
+                file.display()
+            );
+            let help = "move the data aside, run `etcdctl member add` on the restored host, and put what it prints into that file";
+            return Err(HostError::Foreign { reason, help: help.into() }.into());
+        }
+        // The API server also lists the cluster that is to be joined.
+        own = own.at(std::slice::from_ref(&site.client_url));
+    }
+    Ok((site, own))
+}
+
 /// Checks that there is room for the cluster's data beside the old data. A member that is catching up already has some or all of
 /// it.
 fn require_space(
@@ -120,7 +127,7 @@ fn require_space(
     size: u64,
 ) -> Result<(), SpaceError> {
     match progress {
-        Progress::None => space::require(host, directory, size, Some(directory)),
+        Progress::None => room::require_for_joining(host, directory, size),
         Progress::CatchesUp | Progress::Votes => Ok(()),
     }
 }

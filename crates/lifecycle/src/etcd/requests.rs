@@ -1,10 +1,13 @@
 //! The requests of `cluster restore` about an etcd member and the record of the run. A failed read stops none of them.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use host::failed_reads::AfterFailedRead;
 use serde::{Deserialize, Serialize};
 
+use super::preparation::{self, RestoreDuty};
+use super::restore::{self, KeptKeys, uploaded};
 use super::restore_notes::{self, RestoreRecord};
 use super::survivor::{self, MemberOrder, Survivor};
 use crate::protocol::{Agent, Refusal, Request};
@@ -23,6 +26,66 @@ impl Request for ObserveSurvivor {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(survivor::observe(agent.context).await?)
+    }
+}
+
+/// Checks that the host has the room for its part in a restore, and that its member can rejoin if it has to.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct CheckRestoreDuty {
+    /// What the host is going to do.
+    pub duty: RestoreDuty,
+    /// The size in bytes of the backup's file.
+    pub backup_size: u64,
+    /// The size in bytes of the database in the backup.
+    pub database_size: u64,
+}
+
+impl Request for CheckRestoreDuty {
+    type Answer = ();
+    const NAME: &str = "checkRestoreDuty";
+    const DOING: &str = "preparing for the restore";
+    const AFTER_FAILED_READ: AfterFailedRead = AfterFailedRead::Continue;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(preparation::check_host(agent.context, &self.duty, self.backup_size, self.database_size).await?)
+    }
+}
+
+/// Opens and verifies the uploaded backup as `etcd restore` does, and stops nothing.
+#[derive(Serialize, Deserialize)]
+pub struct VerifyUploadedBackup {
+    /// Whether `etcd restore` will have `--force`.
+    pub force: bool,
+}
+
+impl Request for VerifyUploadedBackup {
+    type Answer = ();
+    const NAME: &str = "verifyUploadedBackup";
+    const DOING: &str = "verifying the backup";
+    /// A large backup is read several times, and an image may be pulled.
+    const TIMEOUT: Duration = Duration::from_secs(3600);
+    const AFTER_FAILED_READ: AfterFailedRead = AfterFailedRead::Continue;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let backup = PathBuf::from(uploaded::path(uploaded::BACKUP));
+        let keys = KeptKeys { sealed: backup.clone(), key: uploaded::path(uploaded::KEY).into() };
+        Ok(restore::dry_run(agent.context, &backup, &keys, self.force).await?)
+    }
+}
+
+/// Removes the uploaded backup and its key, if the host has them or parts of them.
+#[derive(Serialize, Deserialize)]
+pub struct RemoveUploadedBackup;
+
+impl Request for RemoveUploadedBackup {
+    type Answer = ();
+    const NAME: &str = "removeUploadedBackup";
+    const DOING: &str = "removing the uploaded backup";
+    const AFTER_FAILED_READ: AfterFailedRead = AfterFailedRead::Continue;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(uploaded::remove(agent.context.host, None)?)
     }
 }
 

@@ -1,5 +1,6 @@
 //! The decisions of `cluster restore`.
 
+mod preparation;
 mod properties;
 mod run;
 
@@ -372,6 +373,18 @@ fn an_interrupted_init_goes_on_whatever_the_choice() {
     case.remains.hosts.get_mut("cp1").unwrap().0.unfinished = Some("init".into());
     for choice in [Choice::Open, Choice::Recover, Choice::Force] {
         assert_eq!(case.decide(choice).unwrap().data, Data::Copy(None));
+    }
+}
+
+#[test]
+fn a_practice_run_resumes_no_init_that_would_start_the_workloads() {
+    for is_practice in [true, false] {
+        let mut case = Case::working(1).emptied();
+        case.wish.backups = BackupWish::Practice;
+        let (backup, init) = (Some("ours/newest".into()), Some(Default::default()));
+        case.notes("cp1").record = Some(RestoreRecord { backup, init, is_practice, ..Default::default() });
+        case.remains.hosts.get_mut("cp1").unwrap().0.unfinished = Some("init".into());
+        assert_eq!(case.decide(Choice::Open).is_ok(), is_practice);
     }
 }
 

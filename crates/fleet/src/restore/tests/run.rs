@@ -62,10 +62,11 @@ fn play(case: &Case, report: impl Fn(&str) -> Result<Value, String> + Send + Syn
         supplies: &Supplies::default(),
         on_event: &|_, _| {},
     };
-    let result = restore.carry_out(order).and_then(|mut left| {
-        left.tasks.extend(restore.recall_workers(&case.remains, &|_, _| {})?);
-        Ok(left)
-    });
+    let result =
+        restore.prepare(order, || Ok(())).and_then(|()| restore.carry_out(order)).and_then(|mut left| {
+            left.tasks.extend(restore.recall_workers(&case.remains, &|_, _| {})?);
+            Ok(left)
+        });
     let (commands, record) = seen.lock().unwrap().clone();
     PlayedRun { commands: commands.join(", "), record, result }
 }

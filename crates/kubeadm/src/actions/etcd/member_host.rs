@@ -178,7 +178,8 @@ impl EtcdMemberHost {
     }
 }
 
-fn beside(host: &dyn Observe, directory: &Path, name: &str) -> Result<PathBuf, HostError> {
+/// Like [`EtcdMemberHost::beside`], for a data directory that need not have a member yet.
+pub fn beside(host: &dyn Observe, directory: &Path, name: &str) -> Result<PathBuf, HostError> {
     // A link may lead to another file system.
     let directory = &host.canonical(directory)?.unwrap_or_else(|| directory.into());
     let is_mount = host.mounts()?.iter().any(|mount| Path::new(&mount.target) == directory);

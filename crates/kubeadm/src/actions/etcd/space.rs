@@ -78,8 +78,29 @@ pub fn require(
     Err(SpaceError::Full { directory, free, needed, copies })
 }
 
+/// Whether what is written to one directory takes room from the other. Neither need exist yet.
+pub fn share_file_system(host: &dyn Observe, one: &Path, other: &Path) -> Result<bool, HostError> {
+    let (one, other) = (mount_of(host, &existing(host, one)?)?, mount_of(host, &existing(host, other)?)?);
+    let mounts = host.mounts()?;
+    // A device can be mounted several times. Other sources, such as `tmpfs`, name no file system.
+    let device = |target: &Option<PathBuf>| {
+        let mount = mounts.iter().rfind(|mount| Some(&mount.target) == target.as_ref())?;
+        mount.source.starts_with("/dev/").then_some(&mount.source)
+    };
+    Ok(one == other || device(&one).is_some_and(|own| device(&other) == Some(own)))
+}
+
+/// Checks that `bytes` and the margin fit into the `free` bytes of a directory, on a host that cannot be observed yet.
+pub fn require_of_free(directory: &Path, free: u64, bytes: u64) -> Result<(), SpaceError> {
+    let needed = bytes.saturating_add(MARGIN);
+    if free >= needed {
+        return Ok(());
+    }
+    Err(SpaceError::Full { directory: directory.into(), free, needed, copies: Vec::new() })
+}
+
 /// The directory itself, or its nearest ancestor that exists.
-fn existing(host: &dyn Observe, directory: &Path) -> Result<PathBuf, HostError> {
+pub fn existing(host: &dyn Observe, directory: &Path) -> Result<PathBuf, HostError> {
     let mut found = directory.ancestors().filter_map(|it| host.canonical(it).transpose());
     found.next().unwrap_or_else(|| Ok("/".into()))
 }

@@ -1,6 +1,7 @@
 //! `cluster restore`: brings a cluster back from a backup, on all hosts of its file.
 
 mod fetch;
+mod practice;
 mod texts;
 
 use std::collections::BTreeMap;
@@ -82,15 +83,18 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     })?;
 
     let holds = hold(command, &restore, &remains, &wish)?;
+    let confirm_course = || {
+        let now = restore.observe(waits)?;
+        let current = decide(&file, Observation { remains: &now, ..seen }, &wish)?;
+        let has_new_offer = current.offer.is_some() && course.offer.is_none();
+        if has_new_offer || (Course { offer: course.offer.clone(), ..current }) != course {
+            return Err(FleetError::Stale { hosts: now.members.into_iter().map(|(host, _)| host).collect() });
+        }
+        Ok(())
+    };
     // The question may have been open for long.
     if !command.invocation.flags.bool(names::YES) {
-        let now = restore.observe(waits).map_err(failed)?;
-        let current = decide(&file, Observation { remains: &now, ..seen }, &wish).map_err(failed)?;
-        if (Course { offer: course.offer.clone(), ..current }) != course {
-            return Err(failed(FleetError::Stale {
-                hosts: now.members.into_iter().map(|(host, _)| host).collect(),
-            }));
-        }
+        confirm_course().map_err(failed)?;
     }
     let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
     let order = RestoreOrder {
@@ -103,7 +107,11 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         supplies: &supplies,
         on_event: &on_event,
     };
-    let mut left = story.follow(|| restore.carry_out(order)).map_err(|e| again(failed(e), AGAIN))?;
+    let mut left = story.follow(|| {
+        let unprepared = |e| again(failed(e), &texts::after_failed_preparation(&remains, &wish.path));
+        restore.prepare(order, confirm_course).map_err(unprepared)?;
+        restore.carry_out(order).map_err(|e| again(failed(e), AGAIN))
+    })?;
     let record = order.record();
     let founder = plan.steps.iter().find(|step| step.action == Action::Refound).map(|step| &step.host);
     // The file of a practice run may be the original's, whose CA can be newer than the backup's.
@@ -127,6 +135,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         left: &left,
         gone: &gone,
         unscheduled: &unscheduled,
+        is_practice: record.is_practice,
     };
     report["result"] = "done".into();
     report["changed"] = true.into();
@@ -136,7 +145,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     report["oldData"] = json!(left.former_data);
     report["tasks"] = json!(left.tasks);
     report["backups"] = ending.backups();
-    super::warn(command, ending.warning().into_iter().collect());
+    // The text ends with the same words.
+    let held = ending.held_workloads().filter(|_| command.output != Output::Text);
+    super::warn(command, ending.warning().into_iter().chain(held).collect());
     match check_function(command, &file, &course) {
         Ok(function) => command.report(&ending.text(function == ClusterFunction::Works), report),
         Err(failure) => return Err(command.report_failed(&ending.text(false), report, failure)),
@@ -194,7 +205,11 @@ fn finish(
         report,
         unscheduled
             .into_iter()
-            .map(|(host, error)| (host, host::Diagnostic::of(&error).one_line()))
+            .map(|(host, error)| {
+                let diagnostic = host::Diagnostic::of(&error);
+                let help = diagnostic.help.as_ref().map(|help| format!("; {help}"));
+                (host, diagnostic.one_line() + &help.unwrap_or_default())
+            })
             .collect(),
     ))
 }

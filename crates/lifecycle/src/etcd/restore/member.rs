@@ -17,9 +17,10 @@ use kubeadm::situation::{Operation, Permit, records};
 
 use super::guard::{Kinship, PresentData, RestoreObjection, RestoreScope};
 use super::{
-    ControlPlane, Making, QUORUM_LIMIT, RestoreError, RestoreRequest, Restored, belongs, keys, rebuild,
-    warn_of_events,
+    ControlPlane, KeptKeys, Making, QUORUM_LIMIT, RestoreError, RestoreRequest, Restored, belongs, keys,
+    rebuild, warn_of_events,
 };
+use crate::encryption::restore::Loan;
 use crate::etcd::returned::look_again;
 
 /// `api_server` is `None` on a host of an external etcd.
@@ -33,20 +34,15 @@ pub(super) async fn restore(
     let take_permit = async || Permit::take(context, Operation::EtcdRestore).await;
     // If no question holds this run up, it takes the lock at once. A `cluster restore` that resumes then waits for it.
     let early_permit = if request.is_confirmed { Some(take_permit().await?) } else { None };
-    let contents = snapshot.verify().await?.contents;
-    belongs::readable(contents.storage_version.as_deref(), &site.image())?;
+    let contents = verify(context, snapshot, &site, api_server.as_ref(), request.force).await?;
     let others = others(context, &site, &contents.client_urls);
     let look = async || look(context, &site, others.as_ref()).await;
     if !request.force {
-        decide(foreignness(context, &site, api_server.as_ref(), &contents)?, None, &site.name)?;
         // An unreachable cluster loses nothing, because its previous data is kept.
         decide(None, find_quorum(&look, QUORUM_LIMIT).await.as_ref(), &site.name)?;
     }
     refuse_running_services(context, &site, &contents.client_urls).await?;
-    let loan = match &api_server {
-        Some(api_server) => keys::check_node(context, api_server, source, request.keys.as_ref()).await?,
-        None => keys::check_etcd_host(context, source, request.keys.as_ref()).await.map(|()| None)?,
-    };
+    let loan = check_keys(context, api_server.as_ref(), source, request.keys.as_ref()).await?;
     let (revision, has_other_members) = (contents.revision, has_other_members(context, &site, &contents));
     let consequence = format!(
         "All changes that the cluster made after revision {revision} will be lost. The current etcd data of \
@@ -81,6 +77,50 @@ pub(super) async fn restore(
     let former =
         rebuild(context, &run.permit, &site, (source, revision), ControlPlane::Here, made, last_word).await?;
     Ok(Restored { revision, former, client_url: site.client_url, has_other_members, next: None })
+}
+
+/// The checks of [`restore`], without those of the quorum and of the other members.
+pub(super) async fn dry_run(
+    context: Context<'_>,
+    (keys, force): (&KeptKeys, bool),
+    (source, snapshot): (&Source<'_>, Unverified<'_>),
+    site: &EtcdMemberHost,
+    api_server: Option<&Manifest>,
+) -> Result<(), RestoreError> {
+    let permit = Permit::take(context, Operation::EtcdRestore).await?;
+    verify(context, snapshot, site, api_server, force).await?;
+    check_keys(context, api_server, source, Some(keys)).await?;
+    let _run = Run::open(context, records::RESTORE, permit)?;
+    rebuild::dry_run(context, site, source).await
+}
+
+/// Verifies all of the snapshot, and checks that it fits this member and, without `force`, its cluster.
+async fn verify(
+    context: Context<'_>,
+    snapshot: Unverified<'_>,
+    site: &EtcdMemberHost,
+    api_server: Option<&Manifest>,
+    force: bool,
+) -> Result<Contents, RestoreError> {
+    let contents = snapshot.verify().await?.contents;
+    belongs::readable(contents.storage_version.as_deref(), &site.image())?;
+    if !force {
+        decide(foreignness(context, site, api_server, &contents)?, None, &site.name)?;
+    }
+    Ok(contents)
+}
+
+/// Checks that the snapshot's values can be decrypted. Returns the keys that the API server must borrow.
+async fn check_keys(
+    context: Context<'_>,
+    api_server: Option<&Manifest>,
+    source: &Source<'_>,
+    saved: Option<&KeptKeys>,
+) -> Result<Option<Loan>, RestoreError> {
+    match api_server {
+        Some(api_server) => keys::check_node(context, api_server, source, saved).await,
+        None => keys::check_etcd_host(context, source, saved).await.map(|()| None),
+    }
 }
 
 /// Applies the rule to the member `own`. `foreignness` says why the snapshot is not of its cluster.

@@ -14,10 +14,12 @@ mod keys;
 mod member;
 mod mounts;
 mod rebuild;
+pub(crate) mod room;
+pub mod uploaded;
 
 use std::io::BufRead;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::artifacts::static_pod::Component;
@@ -88,6 +90,21 @@ pub(crate) async fn restore_data(
         };
     };
     member::restore(context, request, (&source, snapshot), site, api_server).await
+}
+
+/// Makes those checks of a restore on this host's member that do not need the other members to be stopped. Stops nothing.
+pub(crate) async fn dry_run(
+    context: Context<'_>,
+    snapshot_file: &Path,
+    keys: &KeptKeys,
+    force: bool,
+) -> Result<(), RestoreError> {
+    self_hosted::refuse_without_static::<RestoreError>(context, "etcd restore")?;
+    let source = encrypted::source::<RestoreError>(context.host, snapshot_file, Some(&keys.key))?;
+    let snapshot = snapshot::open(&source).await?;
+    let api_server = Manifest::read(context.host, Component::KubeApiServer)?;
+    let site = EtcdMemberHost::observe_any(context.host)?.ok_or(RestoreError::NoMember)?;
+    member::dry_run(context, (keys, force), (&source, snapshot), &site, api_server.as_ref()).await
 }
 
 /// Warns that the API server will not start with the restored data, if the etcd for events is lost too.

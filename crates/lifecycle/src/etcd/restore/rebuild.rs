@@ -12,13 +12,13 @@ use kubeadm::Context;
 use kubeadm::actions::components::disruption::Disruption;
 
 use host::action::Action;
+use kubeadm::actions::etcd::alarm;
 use kubeadm::actions::etcd::member_host::{DATA, EtcdMemberHost, STAGE};
-use kubeadm::actions::etcd::{alarm, space};
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::situation::Permit;
 
-use super::RestoreError;
+use super::{RestoreError, room};
 use crate::etcd::restore_notes;
 use crate::etcd::snapshot::encrypted::write_plain;
 use crate::etcd::standstill::Standstill;
@@ -50,12 +50,7 @@ pub(crate) async fn rebuild(
     still_lost: impl AsyncFnOnce() -> Result<(), RestoreError>,
 ) -> Result<Option<PathBuf>, RestoreError> {
     let host = context.host;
-    let standstill = Standstill::prepare(context, site).await?;
-    let tool = Tool::find(context, site).await?;
-    let stage = site.beside(host, STAGE)?;
-    host.remove_tree(&stage, KeepTop::Remove)?;
-    let copies = if snapshot.is_encrypted() { 2 } else { 1 };
-    space::require(host, &site.directory, snapshot.size().saturating_mul(copies), Some(&site.directory))?;
+    let (standstill, tool, stage) = prepare(context, site, snapshot).await?;
     let placed = async {
         host.create_directories(&stage, 0o700)?;
         let plain = plain(host, snapshot, &stage).await?;
@@ -87,6 +82,29 @@ pub(crate) async fn rebuild(
         }
         (ControlPlane::Planned, placed) => placed.and_then(|former| Ok(cleared.map(|()| former)?)),
     }
+}
+
+/// Checks that [`rebuild`] could begin. The caller holds the host lock.
+pub(super) async fn dry_run(
+    context: Context<'_>,
+    site: &EtcdMemberHost,
+    snapshot: &Source<'_>,
+) -> Result<(), RestoreError> {
+    prepare(context, site, snapshot).await.map(drop)
+}
+
+/// Finds the container runtime and `etcdutl`, and checks the room. Also returns the staging directory, which it has removed.
+async fn prepare<'a>(
+    context: Context<'a>,
+    site: &'a EtcdMemberHost,
+    snapshot: &Source<'_>,
+) -> Result<(Standstill<'a>, Tool, PathBuf), RestoreError> {
+    let standstill = Standstill::prepare(context, site).await?;
+    let tool = Tool::find(context, site).await?;
+    let stage = site.beside(context.host, STAGE)?;
+    context.host.remove_tree(&stage, KeepTop::Remove)?;
+    room::require_for_rebuild(context.host, &site.directory, snapshot.size(), snapshot.is_encrypted())?;
+    Ok((standstill, tool, stage))
 }
 
 /// Returns a file that `etcdutl` can read: the snapshot itself, or a decrypted copy in `stage`. Only root can read that

@@ -15,7 +15,7 @@ use pki::Certificate;
 use super::{
     DATABASE, FORMER_LOG, SNAPSHOT, assert_replaced, places_of_former_data, request, stored_snapshot,
 };
-use crate::etcd::restore::{RestoreError, RestoreRequest};
+use crate::etcd::restore::{KeptKeys, RestoreError, RestoreRequest, dry_run};
 use crate::etcd::snapshot::verify;
 use crate::reconcile::RECONCILE_COMMAND;
 use crate::restore::{RestoreOutcome, finish, restore};
@@ -136,6 +136,34 @@ fn a_refusal_changes_nothing() {
         // Neither the node's CA nor any data shows that the stored snapshot is of this cluster.
         node.machine.state().files.file(SNAPSHOT, stored_snapshot()).without_file(DATABASE);
         assert_eq!(refusal("restore\n").await, "etcd.snapshot-foreign");
+    });
+}
+
+#[test]
+fn a_dry_run_refuses_what_a_restore_refuses_and_changes_nothing() {
+    with_node(async |node| {
+        add_snapshot(node).await;
+        let keys = KeptKeys { sealed: "/root/absent.pki".into(), key: "/root/absent.key".into() };
+        let refusal = async |force: bool| {
+            let before = node.machine.files_below("/");
+            let found =
+                node.run(async |context| dry_run(context, Path::new(SNAPSHOT), &keys, force).await).await;
+            assert!(node.machine.files_below("/") == before && is_running(node), "{found:?}");
+            found.err().map(|refused| refused.code().0)
+        };
+        assert_eq!(refusal(false).await, None);
+
+        node.machine.state().files.file(SNAPSHOT, stored_snapshot()).without_file(DATABASE);
+        assert_eq!(refusal(false).await, Some("etcd.snapshot-foreign"));
+
+        let mut damaged = stored_snapshot();
+        *damaged.last_mut().unwrap() ^= 1;
+        node.machine.state().files.file(SNAPSHOT, damaged);
+        assert_eq!(refusal(true).await, Some("etcd.snapshot-damaged"));
+
+        add_snapshot(node).await;
+        node.machine.state().files.free_space = 1 << 20;
+        assert_eq!(refusal(true).await, Some("etcd.disk-space"));
     });
 }
 

@@ -5,11 +5,12 @@ use std::path::Path;
 
 use fleet::file::ClusterFile;
 use fleet::plan::target;
-use fleet::restore::{BackupWish, Course, Data, Leftovers, RestoreWish};
+use fleet::restore::{BackupWish, Course, Data, Leftovers, Remains, RestoreWish};
 use host::ShellWord;
 use serde_json::{Value, json};
 
 use super::fetch::Fetched;
+use super::practice;
 use crate::render::{human_duration, table, tasks};
 
 /// What the user agrees to.
@@ -53,6 +54,7 @@ pub(super) fn consequences(
              the original is gone for good, add --take-over."
         ),
     }));
+    lines.extend(practice::consequences(course, wish));
     if !gone.is_empty() {
         lines.push(format!(
             "Gone, and removed from the cluster: {}. A majority of former etcd members must never come back together.",
@@ -85,6 +87,19 @@ fn of_backup(file: &ClusterFile, fetched: &Fetched<'_>, wish: &RestoreWish) -> V
     lines
 }
 
+/// The advice if a restore ends before its first change.
+pub(super) fn after_failed_preparation(remains: &Remains, path: &Path) -> String {
+    let advice = format!("{}. This run has stopped nothing, and has replaced no data", super::AGAIN);
+    match remains.halted().as_slice() {
+        [] => advice,
+        halted => format!(
+            "{advice}\nAn earlier run has halted the etcd members of {}. To give that run up: kubewright cluster restore {} --abort",
+            halted.join(", "),
+            ShellWord::of(path)
+        ),
+    }
+}
+
 /// A restore that has succeeded.
 pub(super) struct Ending<'a> {
     pub(super) file: &'a ClusterFile,
@@ -94,6 +109,7 @@ pub(super) struct Ending<'a> {
     pub(super) gone: &'a [String],
     /// Why backups could not be scheduled, by host.
     pub(super) unscheduled: &'a BTreeMap<String, String>,
+    pub(super) is_practice: bool,
 }
 
 impl Ending<'_> {
@@ -127,6 +143,11 @@ impl Ending<'_> {
         })
     }
 
+    /// How the workloads of a practice run start.
+    pub(super) fn held_workloads(&self) -> Option<String> {
+        self.is_practice.then(|| practice::how_to_start(self.file, self.path))
+    }
+
     /// `works` says whether all nodes have passed the check of function without a warning.
     pub(super) fn text(&self, works: bool) -> String {
         let mut text = String::from(match self.left.tasks.as_slice() {
@@ -151,6 +172,7 @@ impl Ending<'_> {
                 self.take_over()
             );
         }
+        text.extend(self.held_workloads().map(|held| format!("The workloads are held: {held}\n")));
         text + &tasks::text(&self.left.tasks)
     }
 }

@@ -1,0 +1,90 @@
+//! The disk space that a restore needs. The restore itself, its preparation and drills all ask here.
+
+use std::path::Path;
+
+use host::Observe;
+use kubeadm::actions::etcd::space::{self, SpaceError};
+
+use super::uploaded;
+use crate::agent::uploads;
+
+/// Checks the room for new data beside the data directory. An encrypted snapshot is decrypted there first.
+pub(super) fn require_for_rebuild(
+    host: &dyn Observe,
+    data: &Path,
+    database_size: u64,
+    is_encrypted: bool,
+) -> Result<(), SpaceError> {
+    space::require(host, data, for_rebuild(database_size, is_encrypted), Some(data))
+}
+
+/// Checks the room of a host to which `cluster restore` uploads a backup. `member` has the data directory and the size of the
+/// database, if the host also restores the data.
+pub(crate) fn require_for_backup(
+    host: &dyn Observe,
+    backup_size: u64,
+    member: Option<(&Path, u64)>,
+) -> Result<(), SpaceError> {
+    let upload = if uploaded::has_backup_of_size(host, backup_size)? { 0 } else { backup_size };
+    if let Some((data, database_size)) = member {
+        let beside =
+            if space::share_file_system(host, Path::new(uploads::DIRECTORY), data)? { upload } else { 0 };
+        space::require(host, data, for_rebuild(database_size, true).saturating_add(beside), Some(data))?;
+    }
+    uploads::require_room(host, upload)
+}
+
+/// Checks the room of a member that gets a database from the other members. Its former data stays beside the new.
+pub(crate) fn require_for_joining(
+    host: &dyn Observe,
+    data: &Path,
+    database_size: u64,
+) -> Result<(), SpaceError> {
+    space::require(host, data, database_size, Some(data))
+}
+
+fn for_rebuild(database_size: u64, is_encrypted: bool) -> u64 {
+    database_size.saturating_mul(if is_encrypted { 2 } else { 1 })
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::fake_host::FakeHost;
+
+    use super::*;
+
+    const DATA: &str = "/var/lib/etcd";
+    const SIZE: u64 = 1 << 20;
+
+    fn full_host() -> FakeHost {
+        let mut host = FakeHost::ready();
+        host.directory(DATA).directory(uploads::DIRECTORY);
+        (host.mounts, host.free_space) = (vec![("/", "ext4")], 0);
+        host
+    }
+
+    fn needed_mebibytes(host: &FakeHost, has_member: bool) -> Option<u64> {
+        match require_for_backup(host, SIZE, has_member.then_some((Path::new(DATA), SIZE))) {
+            Err(SpaceError::Full { needed, .. }) => Some(needed >> 20),
+            _ => None,
+        }
+    }
+
+    #[test]
+    fn the_upload_counts_on_the_file_system_that_gets_it() {
+        let mut host = full_host();
+        assert_eq!([needed_mebibytes(&host, true), needed_mebibytes(&host, false)], [Some(259), Some(257)]);
+        host.free_space = 259 << 20;
+        assert_eq!(needed_mebibytes(&host, true), None);
+        host.free_space = 0;
+        host.mounts.push((DATA, "ext4"));
+        assert_eq!(needed_mebibytes(&host, true), Some(258));
+    }
+
+    #[test]
+    fn the_upload_of_a_killed_run_does_not_count_twice() {
+        let mut host = full_host();
+        host.file(&uploaded::path(uploaded::BACKUP), vec![0; 1 << 20]);
+        assert_eq!([needed_mebibytes(&host, true), needed_mebibytes(&host, false)], [Some(258), Some(256)]);
+    }
+}
