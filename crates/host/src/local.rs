@@ -247,6 +247,12 @@ impl Observe for LocalHost {
         Ok(found.f_bavail.saturating_mul(found.f_frsize))
     }
 
+    fn total_space(&self, directory: &Path) -> Result<u64, HostError> {
+        let found = rustix::fs::statvfs(directory)
+            .map_err(|errno| HostError::file("look at the size of", directory, errno))?;
+        Ok(found.f_blocks.saturating_mul(found.f_frsize))
+    }
+
     fn is_read_only(&self, directory: &Path) -> Result<bool, HostError> {
         let found =
             rustix::fs::statvfs(directory).map_err(|errno| HostError::file("look at", directory, errno))?;

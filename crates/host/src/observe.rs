@@ -154,6 +154,11 @@ pub trait Observe: Send + Sync {
     /// How many bytes can still be written below a directory.
     fn free_space(&self, directory: &Path) -> Result<u64, HostError>;
 
+    /// The size in bytes of the file system that has a directory. Only hosts that can run etcd know it.
+    fn total_space(&self, directory: &Path) -> Result<u64, HostError> {
+        Err(HostError::file("look at the size of", directory, io::ErrorKind::Unsupported))
+    }
+
     /// Whether a directory is on a read-only file system, as `/usr` is on image-based distributions.
     fn is_read_only(&self, directory: &Path) -> Result<bool, HostError>;
 

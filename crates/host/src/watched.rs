@@ -134,6 +134,7 @@ impl Observe for WatchedHost<'_> {
         fn network() -> Result<NetworkFacts, HostError>;
         fn mounts() -> Result<Vec<Mount>, HostError>;
         fn free_space(directory: &Path) -> Result<u64, HostError>;
+        fn total_space(directory: &Path) -> Result<u64, HostError>;
         fn is_read_only(directory: &Path) -> Result<bool, HostError>;
         fn try_listen(address: SocketAddr) -> Result<(), ListenError>;
         fn has_listener(socket: &Path) -> bool;

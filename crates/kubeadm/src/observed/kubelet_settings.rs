@@ -41,17 +41,8 @@ pub struct KubeletSettings {
 
 impl KubeletSettings {
     pub fn observe(host: &dyn Observe) -> Self {
-        let read = |path: &str| host.read(Path::new(path)).ok().flatten().unwrap_or_default();
-        let text = |path: &str| String::from_utf8_lossy(&read(path)).into_owned();
-        let told = KubeletFlags::parse(&text(KUBELET_FLAGS_ENV));
         let service = KubeletService::observe(host);
-        Self::of(&text(&service.config().to_string_lossy()), |flag| {
-            if let Some(own) = service.with_own_flags() {
-                return own.flag(&[&format!("--{flag}")]).map(str::to_owned);
-            }
-            let given = administrator_flags::given(host, flag).ok().flatten().map(|given| given.value);
-            given.or_else(|| told.as_ref()?.value(flag).map(str::to_owned))
-        })
+        Self::of(&text_of(host, &service.config()), flags(host, &service))
     }
 
     /// The container runtime's socket: the kubelet's setting, or else the detected one.
@@ -84,6 +75,22 @@ impl KubeletSettings {
             cluster_domain: flag("cluster-domain").or_else(|| text("clusterDomain")),
         }
     }
+}
+
+/// Returns the function that gives the value of a flag of the kubelet, by its name without dashes in front.
+pub fn flags<'a>(host: &'a dyn Observe, service: &'a KubeletService) -> impl Fn(&str) -> Option<String> + 'a {
+    let told = KubeletFlags::parse(&text_of(host, Path::new(KUBELET_FLAGS_ENV)));
+    move |flag: &str| {
+        if let Some(own) = service.with_own_flags() {
+            return own.flag(&[&format!("--{flag}")]).map(str::to_owned);
+        }
+        let given = administrator_flags::given(host, flag).ok().flatten().map(|given| given.value);
+        given.or_else(|| told.as_ref()?.value(flag).map(str::to_owned))
+    }
+}
+
+fn text_of(host: &dyn Observe, path: &Path) -> String {
+    String::from_utf8_lossy(&host.read(path).ok().flatten().unwrap_or_default()).into_owned()
 }
 
 /// The name servers of Pods, from the value of `--cluster-dns` or else from the kubelet's configuration.

@@ -194,6 +194,10 @@ impl Observe for Overlay<'_> {
         self.base.free_space(directory)
     }
 
+    fn total_space(&self, directory: &Path) -> Result<u64, HostError> {
+        self.base.total_space(directory)
+    }
+
     fn is_read_only(&self, directory: &Path) -> Result<bool, HostError> {
         self.base.is_read_only(directory)
     }

@@ -49,6 +49,7 @@ pub struct FakeHost {
     /// What the network does with a probe.
     pub on_probe: fn(&Probe<'_>) -> Result<Vec<u8>, ProbeError>,
     pub free_space: u64,
+    pub total_space: u64,
     pub read_only: Vec<&'static str>,
     /// `None` on Linux.
     pub windows: Option<FakeWindows>,
@@ -115,6 +116,7 @@ impl FakeHost {
             lookup: Ok(vec![[10, 1, 2, 3].into()]),
             on_probe: |_| Err(ProbeError::NotSent(io::ErrorKind::Unsupported.into())),
             free_space: 1 << 40,
+            total_space: 1 << 41,
             read_only: Vec::new(),
             windows: None,
             reads: ReadCounter::default(),
@@ -347,6 +349,10 @@ impl Observe for FakeHost {
 
     fn free_space(&self, _: &Path) -> Result<u64, HostError> {
         Ok(self.free_space)
+    }
+
+    fn total_space(&self, _: &Path) -> Result<u64, HostError> {
+        Ok(self.total_space)
     }
 
     fn is_read_only(&self, directory: &Path) -> Result<bool, HostError> {

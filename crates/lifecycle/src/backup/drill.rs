@@ -5,8 +5,10 @@ use std::time::Instant;
 
 use cluster::artifacts::images::etcd_image;
 use cluster::artifacts::static_pod::Component;
-use host::Diagnostic;
+use host::{Diagnostic, HostError};
 use jiff::Timestamp;
+use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::actions::etcd::space::SpaceError;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::situation::{BackupPolicy, Operation};
 use kubeadm::{Context, Event};
@@ -16,10 +18,13 @@ use super::folder::{Finding, Mark, is_young, put_mark};
 use super::notes::{BackupNote, Seen};
 use super::proof::{Flaw, check_cluster};
 use super::settings::read_key;
-use super::{BackupError, Catalog, Copy, Destination, Folder, Occasion, cluster_uid, fetch, unnamed_keys};
-use crate::etcd::restore::{BackupContents, EmptyHostPlan, RestoreError, require_readable};
+use super::{
+    BackupError, Catalog, Copy, Destination, Folder, Occasion, cluster_uid, disk_thresholds, fetch,
+    unnamed_keys,
+};
+use crate::etcd::restore::{BackupContents, EmptyHostPlan, RestoreError, require_readable, room};
 use crate::etcd::snapshot::Kept;
-use crate::sandbox::{Census, Data, Sandbox, Trial, Verdict};
+use crate::sandbox::{Census, Data, PROGRAMS_ROOM, Sandbox, Trial, Verdict};
 
 /// A drill that has ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +36,9 @@ pub struct Drill {
     /// Of another node's drill, only the kind is known.
     pub verdict: Verdict,
     pub seconds: u64,
+    /// Set if the drill was put off for lack of disk space, and so has not run: when the first of these drills in a row began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub put_off_since: Option<Timestamp>,
 }
 
 impl Drill {
@@ -41,7 +49,7 @@ impl Drill {
                 Finding::Passed => Verdict::Passed(Census::default()),
                 _ => Verdict::Failed("another node has run it".into()),
             };
-            Self { time: mark.time, copy: Some(mark.copy), verdict, seconds: 0 }
+            Self { time: mark.time, copy: Some(mark.copy), verdict, seconds: 0, put_off_since: None }
         });
         match (own, marked) {
             (Some(own), Some(marked)) => Some(if own.supersedes(&marked) { own } else { marked }),
@@ -75,9 +83,19 @@ pub async fn drill_file(context: Context<'_>, file: &Path, key_file: &Path) -> R
     let (begin, time) = (Instant::now(), context.clock.now());
     Operation::EtcdDrill.check(context).await?;
     read_key(context, key_file)?;
-    let outcome = async { try_restore(context, &Sandbox::open(context)?, file, key_file, None).await };
+    let mut put_off_since = None;
+    let outcome = async {
+        let sandbox = Sandbox::open(context)?;
+        let real_file = context.host.canonical(file)?.unwrap_or_else(|| file.into());
+        warn_of_room_for_restore(context, context.host.info(&real_file)?.map_or(0, |info| info.size));
+        if let Some(verdict) = put_off(context, 0)? {
+            put_off_since = Some(time);
+            return Err(verdict);
+        }
+        try_restore(context, &sandbox, file, key_file, None).await
+    };
     let verdict = Verdict::of(outcome.await);
-    Ok(Drill { time, copy: None, verdict, seconds: begin.elapsed().as_secs() })
+    Ok(Drill { time, copy: None, verdict, seconds: begin.elapsed().as_secs(), put_off_since })
 }
 
 /// Runs a drill of the backup with this name, or of the newest. Without `key_file`, the schedule's key is used. Returns `None` if a
@@ -117,10 +135,15 @@ pub async fn drill_backup(
     let key_file =
         key_file.map(Into::into).or_else(|| catalog.kept_key(copy)).ok_or(BackupError::NoSchedule)?;
     let (key, _) = read_key(context, &key_file)?;
-    let mut has_key = true;
+    let (mut has_key, mut put_off_since) = (true, None);
     let outcome = async {
         catalog.require_key(copy, &key).inspect_err(|_| has_key = false).map_err(Verdict::failed)?;
         let sandbox = Sandbox::open(context)?;
+        warn_of_room_for_restore(context, copy.object.size);
+        if let Some(verdict) = put_off(context, copy.object.size)? {
+            put_off_since = standing.as_ref().and_then(|drill| drill.put_off_since).or(Some(time));
+            return Err(verdict);
+        }
         sandbox.memory_for(copy.object.size)?;
         let file = sandbox.file(&copy.object.name);
         context.say(format!("Fetching {} from {}.", copy.object.name, destination.address()));
@@ -129,7 +152,8 @@ pub async fn drill_backup(
         try_restore(context, &sandbox, &file, &key_file, Some(copy)).await
     };
     let verdict = Verdict::of(outcome.await);
-    let drill = Drill { time, copy: Some(copy.time), verdict, seconds: begin.elapsed().as_secs() };
+    let drill =
+        Drill { time, copy: Some(copy.time), verdict, seconds: begin.elapsed().as_secs(), put_off_since };
     // A drill with the wrong key says nothing about its backup, and one of another cluster nothing about this schedule.
     if let Some(folder) = folder.filter(|folder| has_key && folder.cluster == copy.object.folder) {
         record(context, &catalog, folder, &drill).await;
@@ -137,11 +161,34 @@ pub async fn drill_backup(
     Ok(Some(drill))
 }
 
-/// After a failure, the next backup is tried at once.
+/// The verdict of a drill that must wait, because it would cross a threshold of the kubelet. It fetches `fetched_size` bytes.
+fn put_off(context: Context<'_>, fetched_size: u64) -> Result<Option<Verdict>, HostError> {
+    let size = fetched_size.saturating_add(PROGRAMS_ROOM);
+    let crossed = disk_thresholds::crossed_by(context.host, context.state_directory, size)?;
+    Ok(crossed.map(|crossed| Verdict::NotRun(format!("it is put off, because it would leave {crossed}"))))
+}
+
+/// A drill needs less disk space than a restore, so it could pass on a host that cannot restore the backup.
+fn warn_of_room_for_restore(context: Context<'_>, backup_size: u64) {
+    let checked = EtcdMemberHost::observe_any(context.host).map_err(SpaceError::from).and_then(|site| {
+        // The database is nearly all of a backup.
+        let member = site.as_ref().map(|site| (site.directory.as_path(), backup_size));
+        room::require_for_backup(context.host, backup_size, member)
+    });
+    let Err(error) = checked else { return };
+    let finding = match error {
+        SpaceError::Full { .. } => "this host lacks the room to restore this backup",
+        SpaceError::Host(_) => "it is unknown whether this host has the room to restore this backup",
+    };
+    context.tell(Event::warning(format!("{finding}: {}", Diagnostic::of(&error).one_line())));
+}
+
+/// After a failure, the next backup is tried at once. A drill that was put off stays due.
 fn is_due(policy: Option<&BackupPolicy>, standing: Option<&Drill>, newest: &Copy, now: Timestamp) -> bool {
     let Some(every) = policy.and_then(BackupPolicy::drill_every) else { return false };
     standing.is_none_or(|drill| {
         !is_young(drill.time, every, now)
+            || drill.put_off_since.is_some()
             || matches!(drill.verdict, Verdict::Failed(_)) && drill.copy < Some(newest.time)
     })
 }
@@ -217,7 +264,7 @@ mod tests {
     use crate::backup::folder::tests::{at, copy, folder, mark};
 
     fn drill(hour: i64, verdict: Verdict, copy: i64) -> Option<Drill> {
-        Some(Drill { time: at(hour), copy: Some(at(copy)), verdict, seconds: 0 })
+        Some(Drill { time: at(hour), copy: Some(at(copy)), verdict, seconds: 0, put_off_since: None })
     }
 
     #[test]
@@ -235,6 +282,20 @@ mod tests {
         assert_eq!(word(None, &with_older_pass), "failed");
         let with_pass = folder(vec![mark(3, true, 2)]);
         assert_eq!(word(drill(4, Verdict::NotRun(String::new()), 2), &with_pass), "not-run");
+    }
+
+    #[test]
+    fn a_drill_that_is_put_off_stays_due_until_any_node_runs_one() {
+        let policy = BackupPolicy { drill_every_seconds: Some(24 * 3600), ..BackupPolicy::default() };
+        let put_off =
+            drill(4, Verdict::NotRun(String::new()), 2).map(|it| Drill { put_off_since: Some(at(3)), ..it });
+        let check = |marks, expected: (&str, bool)| {
+            let standing = Drill::standing(put_off.clone(), Some(&folder(marks)), at(9)).unwrap();
+            let is_due = is_due(Some(&policy), Some(&standing), &Copy::of(&copy(2)).unwrap(), at(9));
+            assert_eq!((standing.verdict.word(), is_due), expected);
+        };
+        check(vec![mark(2, true, 1)], ("not-run", true));
+        check(vec![mark(5, true, 2)], ("passed", false));
     }
 
     #[test]

@@ -13,6 +13,7 @@
 
 mod catalog;
 mod delete;
+mod disk_thresholds;
 mod drill;
 mod error;
 mod folder;
@@ -50,7 +51,7 @@ pub use observe::{Copies, DataLoss, observe};
 pub use outbox::WaitingBackup;
 pub use proof::Flaw;
 pub use retention::Doubt;
-pub use schedule::{Consent, Scheduled, begin};
+pub use schedule::{Consent, KEY_CHANGE_CONSEQUENCES, Scheduled, begin};
 pub(crate) use send::SENDING;
 pub use send::{Occasion, Sent, send};
 pub use sender::Ownership;

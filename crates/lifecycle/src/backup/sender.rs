@@ -29,7 +29,7 @@ use super::folder::{Finding, Mark, STATE_DIGITS, put_mark};
 use super::notes::{BackupNote, Seen};
 use super::outbox::Outbox;
 use super::proof::{Flaw, Proof, ProvenBackup};
-use super::{BackupError, Copy, Folder, Schedule, cluster_uid};
+use super::{BackupError, Copy, Folder, Schedule, cluster_uid, disk_thresholds};
 use crate::etcd::snapshot::{Kept, SaveError, SealError, sealed};
 
 const LOCK: &str = "/run/kubewright-backup.lock";
@@ -189,7 +189,20 @@ impl<'a> Sender<'a> {
             return Err(BackupError::Changed);
         }
         outbox.keep_only(Some(&name))?;
-        outbox.waiting()?.ok_or_else(|| SealError::Missing { path: file }.into())
+        let copy = outbox.waiting()?.ok_or_else(|| SealError::Missing { path: file.clone() })?;
+        self.warn_of_thresholds(file.parent().unwrap_or(&file), copy.object.size);
+        Ok(copy)
+    }
+
+    /// A backup matters more than the kubelet's thresholds, so it only warns. Reading it back may need its `size` once more.
+    fn warn_of_thresholds(&self, directory: &Path, size: u64) {
+        match disk_thresholds::crossed_by(self.context.host, directory, size) {
+            Ok(None) => {}
+            Ok(Some(crossed)) => self.context.tell(Event::warning(format!(
+                "sending this backup may leave only {crossed}. The backup is sent all the same; free space there"
+            ))),
+            Err(e) => self.warn("it is unknown whether this backup crosses a threshold of the kubelet", &e),
+        }
     }
 
     /// Moves a backup from its outbox to the target, and proves it. Returns the folder with it.

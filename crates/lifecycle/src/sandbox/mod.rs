@@ -29,6 +29,7 @@ use serde::{Deserialize, Serialize};
 #[cfg(target_os = "linux")]
 pub use inside::run_inside;
 use order::Order;
+pub(crate) use programs::ROOM as PROGRAMS_ROOM;
 
 /// The directory, in the state directory, for programs and encrypted data.
 const DIRECTORY: &str = "sandbox";

@@ -27,7 +27,7 @@ pub(super) const ETCDUTL: &str = "etcdutl";
 const SEARCH_PATH: [&str; 4] = ["usr/local/bin", "usr/bin", "bin", ""];
 const PART: usize = 4 << 20;
 /// The room for the programs and, while it is pulled, an image.
-const ROOM: u64 = 400 << 20;
+pub(crate) const ROOM: u64 = 400 << 20;
 
 struct Images<'a> {
     context: Context<'a>,

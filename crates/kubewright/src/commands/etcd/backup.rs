@@ -245,7 +245,7 @@ pub(super) fn run_drill(command: &Command<'_>) -> Result<(), Failure> {
         command,
         (&format!("the drill of {copy}"), help),
         &drill.verdict,
-        json!({ "copyTime": drill.copy, "seconds": drill.seconds }),
+        json!({ "copyTime": drill.copy, "seconds": drill.seconds, "putOffSince": drill.put_off_since }),
     )
 }
 

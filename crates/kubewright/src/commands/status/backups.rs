@@ -48,10 +48,13 @@ fn lines_of_schedule(copies: &Copies, now: Timestamp) -> [(&'static str, String)
     };
     let drill = copies.drill.as_ref().map_or_else(
         || "none yet; see kubewright etcd drill --help".into(),
-        |Drill { time, verdict, .. }| match verdict {
-            Verdict::Passed(_) => format!("passed {} ago", age(*time)),
-            Verdict::Failed(_) => format!("failed {} ago", age(*time)),
-            Verdict::NotRun(_) => format!("could not run {} ago", age(*time)),
+        |Drill { time, verdict, put_off_since, .. }| match (verdict, put_off_since) {
+            (Verdict::Passed(_), _) => format!("passed {} ago", age(*time)),
+            (Verdict::Failed(_), _) => format!("failed {} ago", age(*time)),
+            (Verdict::NotRun(_), None) => format!("could not run {} ago", age(*time)),
+            (Verdict::NotRun(_), Some(since)) => {
+                format!("put off for {}, for lack of disk space", age(*since))
+            }
         },
     );
     [("Backups", sent), ("Drill", drill)]
@@ -110,6 +113,7 @@ pub(super) fn document(copies: &Copies) -> Document {
             ("copy", copy),
             ("verdict", Document::text(drill.verdict.word())),
             ("reason", reason),
+            ("putOffSince", drill.put_off_since.map_or(Document::Null, time)),
         ])
     };
     Document::Object(vec![

@@ -199,7 +199,7 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
         copies.schedule.policy.drill_every().is_some_and(is_longer)
     };
     let code = Code("doctor.drill");
-    let Some(Drill { time, verdict, .. }) = &copies.drill else {
+    let Some(Drill { time, verdict, put_off_since, .. }) = &copies.drill else {
         let since = copies.schedule.policy.decided.or(copies.listed.first().copied());
         let never =
             Fault::note(Part::Administration, code, "no drill has run yet, although a timer should run them");
@@ -207,6 +207,15 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
             since.filter(is_overdue).map(|_| never.repair("run one now, or see why that fails", DRILL)),
         );
     };
+    if let (Some(since), Verdict::NotRun(reason)) = (put_off_since, verdict) {
+        let message = if is_overdue(since) {
+            format!("drills have been put off for {}, so newer backups are untested", age(*since, look.now))
+        } else {
+            "the last drill was put off for lack of disk space".into()
+        };
+        let fault = Fault::note(Part::Administration, code, message).seen(reason);
+        return vec![fault.decide("free space on that file system").repair("then run a drill", DRILL)];
+    }
     let ago = age(*time, look.now);
     let fault = match verdict {
         Verdict::Failed(reason) => {
