@@ -79,6 +79,29 @@ kill_restore_when() {
     kubewright cluster restore cluster.yaml --yes --force "${@:3}" &
     at "$1" "timeout 600 sh -c 'until $2 2>/dev/null; do sleep 0.05; done'"; kill -KILL $!
 }
+# Leaves 64 MiB free beside the data of this node's member, which keeps running.
+shrink_etcd_disk() {
+    mount -m --bind /var/lib/etcd/member /srv/member; mount -t tmpfs -o size=64m tmpfs /var/lib/etcd; mount -m --bind /srv/member /var/lib/etcd/member
+}
+unshrink_etcd_disk() { umount /var/lib/etcd/member /var/lib/etcd /srv/member; }
+# The processes of the members and their kubelets on cp1 and cp2, and the files of a restore there.
+restore_traces() {
+    local node
+    for node in cp1 cp2; do
+        at $node 'pgrep -x "etcd|kubelet"; find /var/lib/kubewright /var/lib/etcd* -name "copy.*" -o -name halted -o -name cluster-restore.json -o -name "*restoring"'
+    done
+}
+# Notes the time if the member on cp1 has quorum. It needs etcd's certificates for health checks in this directory.
+note_quorum() {
+    curl -fs -m 5 --cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key "https://$(address cp1):2379/health" |
+        grep -q '"health":"true"' && date +%s%3N >>quorum.times
+}
+# outage_of NAME COMMAND...: runs it, and keeps the longest time without quorum, in milliseconds, in the file NAME.outage.
+outage_of() {
+    : >quorum.times; note_quorum; INTERVAL=0.2 repeat note_quorum
+    "${@:2}"; enough; note_quorum
+    awk 'NR > 1 && $1 - last > longest { longest = $1 - last } { last = $1 } END { print longest }' quorum.times | tee "$1.outage"
+}
 api_server_files() {
     cat >oidc.yaml <<END
 apiVersion: apiserver.config.k8s.io/v1
