@@ -83,6 +83,8 @@ impl Fleet<'_> {
         may_change_key: bool,
     ) -> Result<(), FleetError> {
         let Some(order) = self.file.features(site.host).backups else { return Ok(()) };
+        // Plans refuse this earlier. No other caller may give a node empty files either.
+        self.file.backup.iter().try_for_each(|backup| backup.require_files("scheduling backups", false))?;
         let settings = site.connection.query(&PlaceBackupFiles(order))?;
         let Settings { place, key, every_seconds, keep, drill_every_seconds } = settings;
         let files = [("key-file", Some(key)), ("credentials", place.credentials), ("trust", place.trust)];

@@ -12,11 +12,16 @@ use pki::BackupKey;
 use serde::{Deserialize, Deserializer, de};
 use storage::{Access, Address, Target};
 
+use super::ClusterFile;
 use super::described::described;
 use super::named_file::NamedFile;
+use crate::FleetError;
 
 const USUAL_INTERVAL: Duration = Duration::from_hours(6);
 const USUAL_NUMBER: u16 = 28;
+const HELP_FOR_NEW_CLUSTER: &str = "create the files. A new cluster gets its key from `age-keygen -o FILE`; store that key away from the cluster";
+const HELP_FOR_EXISTING_CLUSTER: &str = "get the files from whoever has set up the backups; a control-plane node that sends backups has \
+    the key in /var/lib/kubewright/backup. Do not make a new key for a cluster that has backups: they open only with their own";
 
 described! {
     /// Remote backups of the cluster.
@@ -85,15 +90,20 @@ impl Backup {
         faults
     }
 
-    /// Reads the files, and checks them as the nodes will.
+    /// Reads the files, and checks them as the nodes will. The secret ones may be missing, because they are kept out of Git.
     pub(super) fn read(&mut self, host: &dyn Host, beside: &Path) -> Result<(), Fault> {
         [&mut self.key]
             .into_iter()
             .chain(&mut self.credentials)
-            .chain(&mut self.trust)
-            .try_for_each(|file| file.read(host, beside))?;
-        BackupKey::parse(&self.key.text())
-            .map_err(|e| self.key.fault(format!("it has no valid key: {e}")))?;
+            .try_for_each(|file| file.read_if_present(host, beside))?;
+        self.trust.iter_mut().try_for_each(|file| file.read(host, beside))?;
+        if !self.key.is_missing {
+            BackupKey::parse(&self.key.text())
+                .map_err(|e| self.key.fault(format!("it has no valid key: {e}")))?;
+        }
+        if self.credentials.as_ref().is_some_and(|file| file.is_missing) {
+            return Ok(());
+        }
         let Place { to, credentials, trust } = self.settings().place;
         let access =
             Access { credentials: credentials.as_deref(), trust: trust.as_deref(), ..Access::default() };
@@ -103,6 +113,30 @@ impl Backup {
             message: Diagnostic::of(&e).one_line(),
             suggestion: None,
         })
+    }
+
+    /// The secret files that this machine lacks, each with its field.
+    pub(crate) fn missing_files(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        let secrets = [("key", Some(&self.key)), ("credentials", self.credentials.as_ref())];
+        secrets
+            .into_iter()
+            .filter_map(|(field, file)| Some((field, file.filter(|it| it.is_missing)?.path.as_path())))
+    }
+
+    /// Fails if this machine lacks a secret file, which `purpose` needs. Only a cluster that `is_new` has no key yet.
+    pub fn require_files(&self, purpose: &str, is_new: bool) -> Result<(), FleetError> {
+        let fault = |(field, path): (&str, &Path)| Fault {
+            place: Some(path.display().to_string()),
+            message: format!("there is no such file, and {purpose} needs it as backup.{field}"),
+            suggestion: None,
+        };
+        let faults: Vec<Fault> = self.missing_files().map(fault).collect();
+        let help = if is_new { HELP_FOR_NEW_CLUSTER } else { HELP_FOR_EXISTING_CLUSTER };
+        if faults.is_empty() {
+            Ok(())
+        } else {
+            Err(FleetError::MissingBackupFiles { faults, help: help.into() })
+        }
     }
 
     /// The settings, with the paths of this machine.
@@ -126,6 +160,14 @@ impl Backup {
             key: lines(&self.key),
             credentials: self.credentials.as_ref().map(lines),
             trust: self.trust.as_ref().map(lines),
+            missing: self.missing_files().map(|(field, _)| field.into()).collect(),
         }
+    }
+}
+
+impl ClusterFile {
+    /// Whether the file says which cluster it describes. That cluster may have backups, even if its hosts are empty now.
+    pub fn names_cluster(&self) -> bool {
+        self.ca_cert_hash.is_some() || self.cluster_uid.is_some()
     }
 }

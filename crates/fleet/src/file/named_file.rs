@@ -19,11 +19,13 @@ pub struct NamedFile {
     /// As written, until [`Self::read`] has put it beside the cluster file.
     pub path: PathBuf,
     pub(super) content: Secret<Vec<u8>>,
+    /// Whether [`Self::read_if_present`] has found no such file.
+    pub(super) is_missing: bool,
 }
 
 impl From<PathBuf> for NamedFile {
     fn from(path: PathBuf) -> Self {
-        Self { path, content: Secret::new(Vec::new()) }
+        Self { path, content: Secret::new(Vec::new()), is_missing: false }
     }
 }
 
@@ -36,13 +38,20 @@ impl Described for NamedFile {
 impl NamedFile {
     /// Reads the file, which lies beside another one. UTF-16 becomes UTF-8, which is all that its readers on the hosts know.
     pub(super) fn read(&mut self, host: &dyn Observe, beside: &Path) -> Result<(), Fault> {
+        self.read_if_present(host, beside)?;
+        if self.is_missing { Err(self.fault("there is no such file".into())) } else { Ok(()) }
+    }
+
+    /// Like [`Self::read`], for a secret that not every copy of the directory has. A file that cannot be read is still a fault.
+    pub(super) fn read_if_present(&mut self, host: &dyn Observe, beside: &Path) -> Result<(), Fault> {
         self.path = beside.parent().unwrap_or(Path::new("")).join(&self.path);
         let failed = |e: HostError| match e.io().filter(|_| e.is_too_large()) {
             Some(reason) => self.fault(reason.to_string()),
             None => self.fault(Diagnostic::of(&e).one_line()),
         };
         let content = host.read_small_text(&self.path).map_err(failed)?.map(Secret::new);
-        let content = content.ok_or_else(|| self.fault("there is no such file".into()))?;
+        self.is_missing = content.is_none();
+        let Some(content) = content else { return Ok(()) };
         self.content = Secret::new(
             content.expose().strip_prefix("\u{feff}".as_bytes()).unwrap_or(content.expose()).into(),
         );

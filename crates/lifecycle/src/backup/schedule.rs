@@ -23,6 +23,10 @@ use super::{
 };
 
 const IDENTITY: &str = "age-identity.txt";
+/// What the administrator must know before agreeing to another key, on a node and in the plan of a cluster file.
+pub const KEY_CHANGE_CONSEQUENCES: &str = "If you change the key, new backups open only with the new one: store it away from the cluster, \
+    and give it to every control-plane node. The existing backups still need the former key, and stay until you delete them, unless a \
+    node still runs Kubewright 0.3.";
 
 /// What the administrator agrees to, besides the settings.
 pub struct Consent<'a> {
@@ -192,10 +196,7 @@ fn ask_about_key(
     answers: &mut dyn BufRead,
 ) -> Result<(), BackupError> {
     let consequences = format!(
-        "The backups of this cluster have {former}, and {} has the key {fingerprint}.\n\
-         If you change the key, new backups open only with the new one: store it away from the cluster, and give it to every \
-         control-plane node. The existing backups still need the former key, and stay until you delete them, \
-         unless a node still runs Kubewright 0.3.",
+        "The backups of this cluster have {former}, and {} has the key {fingerprint}.\n{KEY_CHANGE_CONSEQUENCES}",
         file.display()
     );
     if is_confirmed {

@@ -27,6 +27,9 @@ pub struct BackupOrder {
     pub key: String,
     pub credentials: Option<String>,
     pub trust: Option<String>,
+    /// The fields whose files the operator's machine lacks. They are not compared.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<String>,
 }
 
 impl BackupOrder {
@@ -75,6 +78,7 @@ impl BackupOrder {
                 changes.push(file_change(format!("backup.{name}"), found.is_some(), wanted.is_some()));
             }
         }
+        changes.retain(|change| self.missing.iter().all(|field| change.name != format!("backup.{field}")));
         Ok(changes)
     }
 
@@ -108,4 +112,28 @@ pub fn receive_backup_files(context: Context<'_>, order: &BackupOrder) -> Result
     let [key, credentials, trust] = order.files().map(write);
     let place = Place { to: order.settings.place.to.clone(), credentials: credentials?, trust: trust? };
     Ok(Settings { place, key: key?.unwrap_or_default(), ..order.settings.clone() })
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::Testbed;
+    use kubeadm::testbed::fake_host::FakeHost;
+
+    use super::*;
+
+    const SCHEDULE: &str = include_str!("../../../../../tests/stored/v1/backup/settings.json");
+
+    #[test]
+    fn a_backup_key_that_the_operator_lacks_is_not_compared() {
+        let differs = |missing: Vec<String>| {
+            let mut machine = FakeHost::ready();
+            machine.file("/var/lib/kubewright/backup/settings.json", SCHEDULE);
+            machine.file("/root/backup.key", "ab".repeat(32));
+            let order = BackupOrder { missing, ..BackupOrder::default() };
+            let changes = Testbed::new(machine).run(async |context| order.compare(context)).0.unwrap();
+            ["backup.key", "backup.keep"].map(|name| changes.iter().any(|change| change.name == name))
+        };
+        assert_eq!(differs(Vec::new()), [true, true]);
+        assert_eq!(differs(vec!["key".into()]), [false, true]);
+    }
 }
