@@ -27,7 +27,7 @@ use crate::run::{HostEvent, PARALLEL_STEPS};
 const UNCORDONED_TIMEOUT: Duration = Duration::from_mins(1);
 const CHECKING: &str = "checking that Pods, Services and DNS work";
 const DIAGNOSIS: &str =
-    "kubewright doctor --with-pod (on a worker, name a copy of admin.conf with --kubeconfig)";
+    "kubewright doctor --with-pod (on a worker: kubewright doctor --with-pod --kubeconfig COPY-OF-ADMIN.CONF)";
 
 /// What worked on each node before a run. The default knows nothing.
 #[derive(Clone, Debug, Default)]

@@ -45,7 +45,10 @@ impl Condition {
                 ("To roll it back", Some("kubewright upgrade abort")),
             ],
             Self::UpgradeRest => &[
-                ("run the same command again, if need be without --drain", None),
+                (
+                    "run the same command again; on the node, `upgrade node --drain` also finishes without that flag",
+                    None,
+                ),
                 ("If kubeadm has finished the upgrade", Some("kubewright upgrade node")),
             ],
             Self::Migration => &[RESUME, ("To give it up, run it with the former driver", None)],

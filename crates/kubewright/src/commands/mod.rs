@@ -117,6 +117,11 @@ pub fn run(
     match output {
         Output::Text => render::errors::failure(called_as, &failure, verbosity),
         Output::Json => {
+            // The text shows the help of each finding, and the report has only this one place for it.
+            let remedies: Vec<&str> = failure.findings.iter().filter_map(|it| it.remedy.as_deref()).collect();
+            if failure.diagnostic.help.is_none() && !remedies.is_empty() {
+                failure.diagnostic.help = Some(remedies.join("\n"));
+            }
             let mut report = json!({
                 "result": "failed",
                 "error": failure.diagnostic,

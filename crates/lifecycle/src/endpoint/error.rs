@@ -163,7 +163,7 @@ impl Explain for EndpointError {
                  server in kubelet.conf. If you know that none uses the address, add --force".into(),
             Self::Workloads { .. } => "change KUBERNETES_SERVICE_HOST there first, or add --force".into(),
             Self::InUse { .. } => "switch the cluster to another address first: kubewright endpoint set".into(),
-            Self::RouterTaken { .. } => "give all nodes a free ID: --router-id NUMBER, or routerId in a cluster file".into(),
+            Self::RouterTaken { .. } => "give all nodes a free ID: --router-id NUMBER".into(),
             Self::PortTaken { port } => {
                 format!("choose another port with --port, or find the program: ss -ltnp sport = :{port}")
             }

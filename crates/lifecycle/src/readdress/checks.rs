@@ -104,7 +104,7 @@ fn refuse_api_server(context: Context<'_>, address: IpAddr) -> Result<(), Readdr
     if !servers.any(|server| server.parse::<SocketAddr>().is_ok_and(|socket| socket.ip() == address)) {
         return Ok(());
     }
-    let help = "check the new address, and name this node's own former one with --from. If nodes have taken each other's addresses, \
+    let help = "check the new address, and name this node's own former one: kubewright node readdress --from ADDRESS. If nodes have taken each other's addresses, \
                 change these in a cluster file, and run `kubewright cluster apply`";
     Err(ReaddressError::refused(format!("{address} is the address of an API server"), help))
 }

@@ -271,7 +271,7 @@ fn findings(new: &Manifest, sorted: &[(Edit, Fate)], changes_version: bool) -> V
     let undecided =
         finding(Fate::Undecided, &format!("{verb} settings that are not in the cluster configuration"));
     let remedy = "add --manifest-edits=keep to keep these settings from now on, or --manifest-edits=drop \
-         to replace them with the cluster configuration; in a cluster file, set options.manifestEdits";
+         to replace them with the cluster configuration";
     let undecided = undecided.map(|it| Finding { severity, remedy: Some(remedy.into()), ..it });
     let overruled = finding(Fate::Overruled, "loses edits that the cluster configuration overrules");
     let proxies = finding(Fate::Proxy, "keeps proxy variables that this shell does not have");

@@ -20,7 +20,7 @@ fn pages(path: &Path) -> Vec<PathBuf> {
 }
 
 /// The words after each `kubewright`, up to the end of the command.
-fn command_lines(text: &str) -> Vec<Vec<String>> {
+pub(super) fn command_lines(text: &str) -> Vec<Vec<String>> {
     let text = text.replace("\\\n", " ");
     let starts = text.match_indices("kubewright ").filter(|(at, _)| {
         text[..*at].chars().next_back().is_none_or(|before| before.is_whitespace() || "`(".contains(before))
@@ -35,7 +35,7 @@ fn command_lines(text: &str) -> Vec<Vec<String>> {
 }
 
 /// The first word that is neither a command nor a flag, where it has to be one.
-fn unknown_word(words: &[String]) -> Option<&String> {
+pub(super) fn unknown_word(words: &[String]) -> Option<&String> {
     let mut place = Place::root(Edition::newest(CalledAs::Kubewright));
     let mut rest = words;
     while let Some(command) = rest.first().and_then(|word| place.child(word)) {

@@ -2,6 +2,7 @@
 //!
 //! `testdata/README.md` explains how the recordings were made and how to regenerate them.
 
+mod advice;
 mod inventory;
 mod manual;
 mod recording;
