@@ -8,6 +8,8 @@ use crate::api::internal::Taint;
 
 /// The label and the key of the taint of control-plane nodes.
 pub const CONTROL_PLANE_LABEL: &str = "node-role.kubernetes.io/control-plane";
+/// The annotation in which Flannel publishes a node's address when it starts.
+pub const FLANNEL_ADDRESS_ANNOTATION: &str = "flannel.alpha.coreos.com/public-ip";
 /// Labels of control-plane nodes; their values are empty.
 pub const CONTROL_PLANE_LABELS: [&str; 2] =
     [CONTROL_PLANE_LABEL, "node.kubernetes.io/exclude-from-external-load-balancers"];

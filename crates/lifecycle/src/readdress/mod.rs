@@ -57,6 +57,7 @@ pub(crate) use endpoint_name::{HOSTS_FILE, addresses_in_hosts_file};
 pub use error::ReaddressError;
 pub use members::PeerUrls;
 pub use note::{MoveNote, Relocation, Stage};
+pub(crate) use objects::ReportedAddresses;
 pub use plan::{ReaddressPlan, plan_move};
 pub use request::{ReaddressRequest, relocation_of};
 pub(crate) use whereabouts::Whereabouts;

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use cluster::api::address_moves::AddressMoves;
+use cluster::artifacts::node::FLANNEL_ADDRESS_ANNOTATION;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use host::Observe;
 use kubeadm::observed::node_object::{internal_addresses, is_mirror, is_ready};
@@ -38,7 +39,7 @@ pub(super) fn addresses_of(node: &Value) -> Vec<IpAddr> {
 
 /// The addresses that the cluster knows of a node.
 #[derive(Debug, Default)]
-pub(super) struct ReportedAddresses {
+pub(crate) struct ReportedAddresses {
     pub of_node: Vec<IpAddr>,
     /// Those of its Pods on the host's network.
     pub of_pods: Vec<IpAddr>,
@@ -71,9 +72,13 @@ impl ReportedAddresses {
         Self {
             of_node: addresses_of(node),
             of_pods: pods.iter().filter_map(|pod| parse(&pod["status"]["podIP"])).collect(),
-            of_flannel: parse(&annotations["flannel.alpha.coreos.com/public-ip"])
-                .filter(|_| has_found_address),
+            of_flannel: parse(&annotations[FLANNEL_ADDRESS_ANNOTATION]).filter(|_| has_found_address),
         }
+    }
+
+    /// The address that Flannel has published, if it is none of the host's `own`.
+    pub fn lost_by_flannel(&self, own: &[IpAddr]) -> Option<IpAddr> {
+        self.of_flannel.filter(|address| !own.contains(address))
     }
 
     /// All addresses, beginning with those of the Node.

@@ -77,7 +77,7 @@ impl Whereabouts {
         Ok(Self {
             is_confirmed: reported.of_node.iter().any(|address| own.contains(address)),
             twin: find_twin(host, &known, &own).await?,
-            lost_by_flannel: reported.of_flannel.filter(|address| !own.contains(address)),
+            lost_by_flannel: reported.lost_by_flannel(&own),
             failure,
         })
     }

@@ -9,6 +9,7 @@ use thiserror::Error;
 use crate::encryption::EncryptionError;
 use crate::endpoint::EndpointError;
 use crate::etcd::snapshot::SealError;
+use crate::node::NodeError;
 use crate::rotation::RotationError;
 
 /// Why a cluster and its node were not brought together.
@@ -30,6 +31,8 @@ pub enum ReconcileError {
     Endpoint(#[from] EndpointError),
     #[error(transparent)]
     Rotation(#[from] RotationError),
+    #[error(transparent)]
+    Node(#[from] NodeError),
 }
 
 impl Explain for ReconcileError {
@@ -42,6 +45,7 @@ impl Explain for ReconcileError {
             Self::Encryption(e) => e,
             Self::Endpoint(e) => e,
             Self::Rotation(e) => e,
+            Self::Node(e) => e,
             Self::Record(_) => return None,
         })
     }

@@ -2,7 +2,9 @@
 
 use cluster::api::endpoint::local_url;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_KUBECONFIG};
-use cluster::artifacts::node::{CONTROL_PLANE_LABEL, control_plane_taint, mark_control_plane_patch};
+use cluster::artifacts::node::{
+    CONTROL_PLANE_LABEL, FLANNEL_ADDRESS_ANNOTATION, control_plane_taint, mark_control_plane_patch,
+};
 use cluster::etcd::snapshot::Contents;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use host::ShellWord;
@@ -81,8 +83,13 @@ impl ThisNode {
         member: Option<&EtcdMemberHost>,
         before: Option<&Contents>,
     ) -> Result<Vec<Task>, ApiError> {
-        let summary =
-            |node: Value| Some((node["metadata"]["name"].as_str()?.to_owned(), is_control_plane(&node)));
+        let latest_addresses = before.map(Contents::flannel_addresses).unwrap_or_default();
+        let summary = |node: Value| {
+            let name = node["metadata"]["name"].as_str()?;
+            let restored = node["metadata"]["annotations"][FLANNEL_ADDRESS_ANNOTATION].as_str();
+            let has_moved = restored.zip(latest_addresses.get(name)).is_some_and(|(then, now)| then != *now);
+            Some((name.to_owned(), is_control_plane(&node), has_moved))
+        };
         let present = self.client.summarize(&nodes()?, None, summary).await?;
         let members = match access::client(context.host) {
             Ok(etcd) => etcd.known_members().await.unwrap_or_default(),
@@ -90,7 +97,9 @@ impl ThisNode {
         };
         let (earlier, earlier_members) = before.map(|it| (it.nodes(), &it.members[..])).unwrap_or_default();
         if earlier.is_empty() {
-            context.say("If a node has joined after the snapshot, run this on it: kubewright etcd reconcile");
+            context.say(
+                "If a node has joined or moved after the snapshot, run this on it: kubewright etcd reconcile",
+            );
         }
         let rejoin = |own: &EtcdMemberHost| {
             (
@@ -110,13 +119,13 @@ impl ThisNode {
         }
         let missing = earlier
             .iter()
-            .filter(|name| present.iter().all(|(other, _)| other != *name))
-            .map(|name| (*name, None));
-        for (name, role) in present
+            .filter(|name| present.iter().all(|(other, ..)| other != *name))
+            .map(|name| (*name, None, false));
+        for (name, role, has_moved) in present
             .iter()
-            .map(|(name, role)| (name.as_str(), Some(*role)))
+            .map(|(name, role, has_moved)| (name.as_str(), Some(*role), *has_moved))
             .chain(missing)
-            .filter(|(name, _)| *name != self.name)
+            .filter(|(name, ..)| *name != self.name)
         {
             let has_left_etcd = (role == Some(true) || earlier_members.iter().any(|it| it == name))
                 && members.iter().all(|it| it.name != name);
@@ -127,6 +136,7 @@ impl ThisNode {
                 ),
                 Some(own) if has_left_etcd && service.is_none() => rejoin(own),
                 _ if role.is_none() => ("it has joined after the snapshot", RECONCILE_COMMAND.into()),
+                _ if has_moved => ("it has got another address after the snapshot", RECONCILE_COMMAND.into()),
                 _ => continue,
             };
             tasks.push(Task { node: name.into(), reason: reason.into(), command });

@@ -3,6 +3,8 @@
 //! A node that joined after the snapshot gets any free range, and its former one may belong to another Node. Flannel follows when it
 //! starts again. But the bridge keeps its address, and the plugin `bridge` then refuses every new Pod. With IPv6, it adds a second
 //! address instead.
+//!
+//! Flannel also starts again if the restored Node has an address that the host has left since the snapshot.
 
 use std::path::Path;
 
@@ -20,6 +22,7 @@ use kubeadm::Context;
 use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::etcd::member_host::kubelet;
 use kubeadm::actions::node::pod_stop::{is_sandbox_of, stop_sandbox};
+use kubeadm::config::load::own_addresses;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use serde_json::Value;
 
@@ -27,6 +30,7 @@ use super::nodes::ThisNode;
 use super::{RECONCILE_COMMAND, ReconcileError, TIMEOUT, Task, flannel_peers, patiently};
 use crate::function_check::FunctionOutcome;
 use crate::function_check::pod_range::{bridge_addresses, check, flannel_settings};
+use crate::readdress::ReportedAddresses;
 
 /// Removes a bridge that has a former range. Returns a task if Flannel does not take up the Node's range in time.
 pub(super) async fn follow(context: Context<'_>, node: &ThisNode) -> Result<Option<Task>, ReconcileError> {
@@ -42,16 +46,19 @@ pub(super) async fn follow(context: Context<'_>, node: &ThisNode) -> Result<Opti
     // Until Flannel has the new range, the next Pod would create the bridge with the former one again.
     let (deadline, mut poll) = (Deadline::after(TIMEOUT).told_to(&context.reporter), Poll::shared());
     let mut is_restarted = false;
+    let reported = patiently(async || ReportedAddresses::observe(host, &node.client).await).await?;
+    let has_moved = reported.lost_by_flannel(&own_addresses(&host.network()?)).is_some();
     let ranges = loop {
         // Without the file, Flannel has not run since the boot.
         let Some(text) = host.read_text(subnet_file)? else { return Ok(None) };
         let ranges = ranges_of(&node.object().await?);
-        if has_ranges(&String::from_utf8_lossy(&text), &ranges) {
-            break ranges;
-        }
-        if !ranges.is_empty() && !is_restarted {
+        let fits = has_ranges(&String::from_utf8_lossy(&text), &ranges);
+        if (has_moved || !fits) && !ranges.is_empty() && !is_restarted {
             restart_flannel(context, node, subnet_file).await?;
             is_restarted = true;
+        }
+        if fits {
+            break ranges;
         }
         if !poll.pause(deadline).await {
             let reason =
@@ -89,7 +96,7 @@ async fn restart_flannel(
         for sandbox in runtime.pod_sandboxes().await?.iter().filter(|sandbox| sandbox.ready) {
             if let Some(pod) = pods.iter().find(|pod| is_sandbox_of(sandbox, pod) && writes(pod, subnet_file))
             {
-                context.say("Restarting Flannel, which has a former Pod range.");
+                context.say("Restarting Flannel, which differs from the restored Node.");
                 stop_sandbox(&runtime, sandbox, Some(pod)).await?;
             }
         }

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::database::Database;
 use super::{SnapshotError, stored_pod};
 use crate::api::{StoredComponent, StoredConfiguration};
+use crate::artifacts::node::FLANNEL_ADDRESS_ANNOTATION;
 use crate::artifacts::static_pod::Component;
 use crate::etcd::Member;
 use crate::etcd::messages::KeyValue;
@@ -48,6 +49,8 @@ pub struct Contents {
     entries: BTreeMap<&'static str, Entry>,
     /// The keys that may be those of Nodes, with their machine IDs, or of the namespace `kube-system`, with its UID.
     objects: BTreeMap<String, Entry>,
+    /// The addresses that Flannel has published, by the keys of the Nodes.
+    flannel_addresses: BTreeMap<String, Entry>,
     /// The Pods of the control plane as JSON, by their keys. A deleted Pod stays for as long as an earlier revision has it.
     static_pods: BTreeMap<String, Entry>,
 }
@@ -59,6 +62,15 @@ struct Entry {
     revision: Vec<u8>,
     /// `None` if the ConfigMap was deleted or is encrypted.
     value: Option<String>,
+}
+
+impl Entry {
+    /// Takes the value, unless a later revision is known.
+    fn update(&mut self, revision: &[u8], value: Option<String>) {
+        if self.revision.as_slice() <= revision {
+            *self = Self { revision: revision.to_vec(), value: value.filter(|_| !is_deletion(revision)) };
+        }
+    }
 }
 
 /// The API server's wrapper for protobuf objects, which follows the [`PROTOBUF`] prefix.
@@ -84,6 +96,8 @@ struct AnyObject {
 struct Metadata {
     #[prost(string, tag = "5")]
     uid: String,
+    #[prost(btree_map = "string, string", tag = "12")]
+    annotations: BTreeMap<String, String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -140,12 +154,7 @@ impl Contents {
                         KeyValue::decode(&*record.whole()?).ok().and_then(|record| uid_of(&record.value));
                     contents.add_object(key, revision, uid);
                 }
-                Some(key) if key.contains(NODES) => {
-                    let id = KeyValue::decode(&*record.whole()?)
-                        .ok()
-                        .and_then(|record| machine_id_of(&record.value));
-                    contents.add_object(key, revision, Some(id.unwrap_or_default()));
-                }
+                Some(key) if key.contains(NODES) => contents.add_node(key, revision, &record.whole()?),
                 Some(key) if is_static_pod(key) && !is_deletion(revision) => {
                     contents.add_static_pod(key, revision, &record.whole()?)
                 }
@@ -179,18 +188,18 @@ impl Contents {
         let key = String::from_utf8_lossy(&record.key);
         let name = key.split_once(CONFIG_MAPS).map_or("", |(_, name)| name);
         let Some((name, entry)) = ENTRIES.iter().find(|(known, _)| *known == name) else { return };
-        let known = self.entries.entry(name).or_default();
-        if known.revision.as_slice() <= revision {
-            let value = config_map_entry(&record.value, entry).filter(|_| !is_deletion(revision));
-            *known = Entry { revision: revision.to_vec(), value };
-        }
+        self.entries.entry(name).or_default().update(revision, config_map_entry(&record.value, entry));
     }
 
     fn add_object(&mut self, key: &str, revision: &[u8], value: Option<String>) {
-        let known = self.objects.entry(key.to_owned()).or_default();
-        if known.revision.as_slice() <= revision {
-            *known = Entry { revision: revision.to_vec(), value: value.filter(|_| !is_deletion(revision)) };
-        }
+        self.objects.entry(key.to_owned()).or_default().update(revision, value);
+    }
+
+    fn add_node(&mut self, key: &str, revision: &[u8], record: &[u8]) {
+        let node = KeyValue::decode(record).unwrap_or_default().value;
+        self.add_object(key, revision, Some(machine_id_of(&node).unwrap_or_default()));
+        let address = metadata_of(&node).and_then(|mut it| it.annotations.remove(FLANNEL_ADDRESS_ANNOTATION));
+        self.flannel_addresses.entry(key.to_owned()).or_default().update(revision, address);
     }
 
     fn add_static_pod(&mut self, key: &str, revision: &[u8], record: &[u8]) {
@@ -234,8 +243,17 @@ impl Contents {
 
     /// The machine ID of each Node. It is empty if the Node is encrypted.
     pub fn machine_ids(&self) -> BTreeMap<&str, &str> {
+        self.by_node(&self.objects)
+    }
+
+    /// The address at which Flannel expects each node's packets.
+    pub fn flannel_addresses(&self) -> BTreeMap<&str, &str> {
+        self.by_node(&self.flannel_addresses)
+    }
+
+    fn by_node<'a>(&self, entries: &'a BTreeMap<String, Entry>) -> BTreeMap<&'a str, &'a str> {
         let prefix = format!("{}{NODES}", self.system_namespace().map_or("", |(prefix, _)| prefix));
-        self.objects
+        entries
             .iter()
             .filter_map(|(key, entry)| key.strip_prefix(&prefix).zip(entry.value.as_deref()))
             .collect()
@@ -329,12 +347,15 @@ fn machine_id_of(value: &[u8]) -> Option<String> {
 
 /// The UID of a stored object, or `None` if the object is encrypted.
 pub(crate) fn uid_of(value: &[u8]) -> Option<String> {
-    match value.strip_prefix(PROTOBUF) {
-        Some(stored) => {
-            Some(AnyObject::decode(Stored::decode(stored).ok()?.raw.as_slice()).ok()?.metadata?.uid)
-        }
-        None => serde_json::from_slice::<Value>(value).ok()?["metadata"]["uid"].as_str().map(str::to_owned),
+    if value.starts_with(PROTOBUF) {
+        return Some(metadata_of(value)?.uid);
     }
+    serde_json::from_slice::<Value>(value).ok()?["metadata"]["uid"].as_str().map(str::to_owned)
+}
+
+fn metadata_of(value: &[u8]) -> Option<Metadata> {
+    let stored = Stored::decode(value.strip_prefix(PROTOBUF)?).ok()?;
+    AnyObject::decode(stored.raw.as_slice()).ok()?.metadata
 }
 
 #[cfg(test)]
@@ -365,6 +386,19 @@ mod tests {
         assert_eq!(contents.cluster_configuration(), Some("new"));
         contents.add(&[revision(10).as_slice(), b"t"].concat(), &record(key, b""));
         assert_eq!(contents.cluster_configuration(), None);
+    }
+
+    #[test]
+    fn the_latest_address_of_flannel_counts() {
+        let (mut contents, key) = (Contents::default(), "/minions/w1");
+        for (main, address) in [(7, "10.0.0.2"), (5, "10.0.0.1")] {
+            let annotations = BTreeMap::from([(FLANNEL_ADDRESS_ANNOTATION.to_owned(), address.to_owned())]);
+            let raw =
+                AnyObject { metadata: Some(Metadata { annotations, ..Metadata::default() }) }.encode_to_vec();
+            let node = [PROTOBUF, &Stored { raw }.encode_to_vec()].concat();
+            contents.add_node(key, &revision(main), &record(key, &node));
+        }
+        assert_eq!(contents.flannel_addresses(), BTreeMap::from([("w1", "10.0.0.2")]));
     }
 
     #[test]
