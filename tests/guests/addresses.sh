@@ -11,11 +11,22 @@ only_ipv6() { ip -6 address flush dev eth0 scope global; add_address "$1"; }
 # after_boot ADDRESS: the machine has only this address from its next boot on.
 after_boot() {
     echo "ip -4 address flush dev eth0; ip address add $1/24 dev eth0; ip route replace default via $NET.1 dev eth0 onlink" >/root/renumber
+    [ ! -e /root/pod-routes ] || echo 'sh /root/pod-routes' >>/root/renumber
     printf '[Unit]\nBefore=containerd.service kubelet.service\n[Service]\nType=oneshot\nExecStart=sh /root/renumber\n[Install]\nWantedBy=multi-user.target\n' \
         >/etc/systemd/system/renumber.service
     systemctl enable --quiet renumber; sync
 }
 only_address() { after_boot "$1"; sh /root/renumber; }
+# The Pod network of test machines cannot follow a move, because their switch knows only their first addresses. If all machines run this,
+# they reach each other's Pods by link-local addresses, which stay.
+keep_pod_routes() {
+    local other own=$(grep -oPm1 '10[.:]244[.:]\K\d+' /etc/cni/net.d/10-pods.conflist)
+    echo "ip address replace fe80::$own/64 dev eth0 nodad" >pod-routes
+    for other in $(seq 9 | grep -vx "$own"); do
+        echo "ip route replace 10.244.$other.0/24 via inet6 fe80::$other dev eth0; ip route replace fd00:10:244:$other::/64 via fe80::$other dev eth0"
+    done >>pod-routes
+    after_boot "$(address "$HOSTNAME")"; sh -e pod-routes
+}
 # moved NODE=ADDRESS...: changes the addresses in cluster.yaml. `ssh` knows the hosts' keys by their names.
 moved() {
     ip neighbour flush all
