@@ -88,3 +88,27 @@ move_cluster_file() {
     move_addresses_in ~alice/cluster.yaml
     (cd ~alice; for node in $(</root/members); do moved "$node=$(address "$node")"; done; sed -i 's/user: root/user: alice/' cluster.yaml)
 }
+# hand_over MACHINE: makes a spare machine the administrator's workstation, with her key, her cluster file and the bundle.
+hand_over() {
+    enlist "$1"; write_cluster_file
+    send "$1" ~alice/{.ssh,cluster.yaml}; ssh "$1" install -o alice /dev/stdin ~alice/bundle <bundle
+}
+# her_cluster COMMAND [ARGUMENT...]: the administrator runs `kubewright cluster` on her file. The output stays in the file `printed`.
+her_cluster() { printing as_alice kubewright cluster "$1" cluster.yaml "${@:2}"; }
+# edit_her_file SED-ARGUMENTS
+edit_her_file() { as_alice sed -i "$@" cluster.yaml; }
+# On cp1, prints what a refused run must leave as it is: this node, all nodes' versions and cordons, and the Pods of the workloads.
+cluster_fingerprint() {
+    fingerprint
+    k get nodes -o 'jsonpath={range .items[*]}{.metadata.name} {.spec.unschedulable} {.status.nodeInfo.kubeletVersion}{"\n"}{end}'
+    k -n shop get pods --selector 'app in (postgresql,writer,cache)' -o 'jsonpath={.items[*].metadata.uid}'
+}
+# Edits her file for an upgrade to the newest release.
+choose_newest_release() { edit_her_file "/^bundle:/d; s/^kubernetesVersion: .*/kubernetesVersion: $NEWEST\nbundle: bundle/"; }
+# Adds to her file the line that the last command has advised.
+add_advised_drain_line() { grep -om1 'drain: {.*}' printed >>~alice/cluster.yaml; }
+# replace_in_her_file FORMER NEW: one worker leaves, and another one joins.
+replace_in_her_file() {
+    as_alice ssh "$(address "$2")" true
+    edit_her_file "s/^- name: $1\$/- {name: $2, ssh: {address: $(address "$2"), user: alice}}\n&\n  state: absent/"
+}
