@@ -30,7 +30,7 @@ const fn kind(api_version: &'static str, kind: &'static str, plural: &'static st
 }
 
 /// Every kind the program reads or writes.
-const KINDS: [Kind; 33] = [
+const KINDS: [Kind; 35] = [
     kind("v1", "Namespace", "namespaces", false),
     kind("v1", "Node", "nodes", false),
     kind("v1", "Pod", "pods", true),
@@ -72,6 +72,18 @@ const KINDS: [Kind; 33] = [
         "admissionregistration.k8s.io/v1",
         "MutatingWebhookConfiguration",
         "mutatingwebhookconfigurations",
+        false,
+    ),
+    kind(
+        "admissionregistration.k8s.io/v1",
+        "ValidatingAdmissionPolicy",
+        "validatingadmissionpolicies",
+        false,
+    ),
+    kind(
+        "admissionregistration.k8s.io/v1",
+        "ValidatingAdmissionPolicyBinding",
+        "validatingadmissionpolicybindings",
         false,
     ),
 ];

@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kubeadm::observed::workload_hold::WorkloadHold;
 use lifecycle::addons::manifests::requests::{CompareObjects, LoadInventory};
 use lifecycle::addons::manifests::{
     DEFINITION, Inventory, ObjectComparison, ObjectId, ObjectOutcome, Objects,
 };
+use lifecycle::addons::requests::ObserveWorkloadHold;
 use lifecycle::settings::own_settings::Altered;
 use serde_json::Value;
 
@@ -15,7 +17,7 @@ use crate::FleetError;
 use crate::connection::Connection;
 use crate::drift::{Difference, Kind};
 use crate::file::{ClusterFile, ManifestEntry, State};
-use crate::plan::Action;
+use crate::plan::{Action, Note};
 
 /// The comparison of all entries, one after the other.
 pub(super) struct Comparison<'a> {
@@ -34,6 +36,10 @@ impl ManifestChanges {
     /// Compares the file with the cluster of `member`, or with one that is yet to be created.
     pub(crate) fn observe(file: &ClusterFile, member: Option<&Connection>) -> Result<Self, FleetError> {
         let Some(entries) = file.manifest_entries() else { return Ok(Self::default()) };
+        // No entry could become ready, and no hook of a chart could run.
+        if member.map(|member| member.query(&ObserveWorkloadHold)).transpose()? == Some(true) {
+            return Ok(Self { notes: vec![held_note()], ..Self::default() });
+        }
         let inventory = member.map(|member| member.query(&LoadInventory)).transpose()?.unwrap_or_default();
         let mut comparison = Comparison {
             file,
@@ -59,6 +65,18 @@ impl ManifestChanges {
             );
         }
         Ok(changes)
+    }
+}
+
+fn held_note() -> Note {
+    Note {
+        host: None,
+        field: "manifests".into(),
+        message: "is neither compared nor applied while a practice restore holds the workloads".into(),
+        help: format!(
+            "start them in the practice cluster, then apply the file: kubectl {}",
+            WorkloadHold::release_arguments()
+        ),
     }
 }
 

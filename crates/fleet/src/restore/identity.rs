@@ -164,15 +164,15 @@ pub(super) fn check_workers(
     ))
 }
 
-/// A practice run needs empty hosts, unless it resumes.
+/// A practice run needs empty hosts, unless it resumes one. Any other interrupted run would start the workloads.
 pub fn check_practice(remains: &Remains, wish: &RestoreWish) -> Result<(), FleetError> {
-    let resumes = remains.interrupted(wish).is_some_and(|run| run.record.is_practice);
-    if wish.backups != BackupWish::Practice || resumes || !remains.has_survivors() {
+    let is_fit = remains.interrupted(wish).map_or(!remains.has_survivors(), |run| run.record.is_practice);
+    if wish.backups != BackupWish::Practice || is_fit {
         return Ok(());
     }
     let is_used = |host: &&String| {
         remains.member(host).is_some()
-            || remains.hosts.get(*host).is_some_and(|(facts, _)| facts.node.is_some())
+            || remains.hosts.get(*host).is_some_and(|(it, _)| it.node.is_some() || it.unfinished.is_some())
     };
     let used: Vec<&str> =
         remains.hosts.keys().chain(remains.etcd_hosts.keys()).filter(is_used).map(String::as_str).collect();

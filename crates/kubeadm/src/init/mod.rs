@@ -13,6 +13,7 @@ mod inheritance;
 mod own_cluster;
 mod position;
 mod request;
+mod restored_workloads;
 mod trial;
 
 use std::path::{Path, PathBuf};
@@ -335,7 +336,7 @@ impl<'a> Init<'a> {
         former_control_plane::forget(context)?;
         run.forget_former_node()?;
         let mut executor = self.executor(keys).beginning(beginning);
-        let outcome = run.carry_out(&mut executor, plan).await;
+        let outcome = self.carry_out_whole(&run, &mut executor, plan, artifacts).await;
         // Images and arguments are checked before anything is written. Drop the record, so that the user can retry with
         // other settings.
         if earlier.state == RunState::None

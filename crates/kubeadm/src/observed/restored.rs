@@ -43,3 +43,33 @@ pub fn saved_cluster_uid(context: Context<'_>) -> PathBuf {
 pub fn saved_configuration(context: Context<'_>) -> PathBuf {
     context.state_directory.join(MANIFESTS).join("cluster.yaml")
 }
+
+/// Where a restore puts the word of [`Workloads`]. `init` removes the file once it has followed it.
+pub fn workloads_order(context: Context<'_>) -> PathBuf {
+    context.state_directory.join(MANIFESTS).join("workloads")
+}
+
+/// What the first `init` on restored data does about its workloads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Workloads {
+    /// They start, even if the data was saved from a practice cluster that held them.
+    Start,
+    /// They stay stopped, because this is a practice restore.
+    Hold,
+}
+
+impl Workloads {
+    /// The content of the file.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Start => "start",
+            Self::Hold => "hold",
+        }
+    }
+
+    /// Returns the order that `init` has yet to follow. A damaged one holds the workloads, because a start cannot be undone.
+    pub fn observe(context: Context<'_>) -> Result<Option<Self>, HostError> {
+        let word = context.host.read(&workloads_order(context))?;
+        Ok(word.map(|word| if word == Self::Start.word().as_bytes() { Self::Start } else { Self::Hold }))
+    }
+}

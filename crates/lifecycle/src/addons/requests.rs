@@ -1,8 +1,10 @@
-//! The requests about the sizes of add-ons.
+//! The requests about the sizes of add-ons, and about whether their Pods can start.
 
+use kubeadm::observed::workload_hold::WorkloadHold;
 use serde::{Deserialize, Serialize};
 
 use super::addon_sizes::{AddonSizes, SizeChanges, compare_addons, size_addons};
+use crate::node::administrator;
 use crate::protocol::{Agent, Refusal, Request};
 
 /// Compares the cluster's add-ons with these sizes.
@@ -30,5 +32,20 @@ impl Request for SizeAddons {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(size_addons(agent.context, &self.0).await?)
+    }
+}
+
+/// Asks whether a practice restore holds the cluster's workloads.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveWorkloadHold;
+
+impl Request for ObserveWorkloadHold {
+    type Answer = bool;
+    const NAME: &str = "workloadHold";
+    const DOING: &str = "checking whether the workloads are held";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let client = administrator(agent.context, None).await?;
+        Ok(WorkloadHold::observe(&client).await?.is_some())
     }
 }

@@ -19,7 +19,7 @@ use cluster::etcd::snapshot::Contents;
 use cluster::kube::{Deadline, Poll};
 pub use error::ReconcileError;
 use kubeadm::Context;
-use kubeadm::actions::cluster::kubelet_access;
+use kubeadm::actions::cluster::{kubelet_access, workload_hold};
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::change::Run;
 use kubeadm::observed::this_node;
@@ -50,6 +50,9 @@ pub async fn reconcile(context: Context<'_>, keys: Option<&KeptKeys>) -> Result<
     // Rewriting may need webhooks, and so a cluster whose other parts are right.
     let rewritten = encryption::restore::reconcile(context, &run.permit, &saved).await;
     let rest = async {
+        if follows_restore {
+            workload_hold::release(context, &node.client, TIMEOUT).await?;
+        }
         let mut tasks = Vec::from_iter(settings::reconcile(context, &node, follows_restore).await?);
         // The snapshot may be from before the binding, and this node's certificate from after it.
         patiently(async || kubelet_access::grant(&node.client).await).await?;

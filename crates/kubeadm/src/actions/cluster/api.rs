@@ -53,7 +53,7 @@ impl ApiAccess {
     }
 
     /// A client for `super-admin.conf`, which bypasses RBAC.
-    pub(super) async fn super_administrator(&self, host: &dyn Observe) -> Result<Client, ChangeError> {
+    pub(crate) async fn super_administrator(&self, host: &dyn Observe) -> Result<Client, ChangeError> {
         let path = self.kubeconfig.with_file_name("super-admin.conf");
         self.open(host, &path, self.local_server.as_deref()).await
     }

@@ -161,7 +161,9 @@ If a run is interrupted, run it again: data that it has restored is not replaced
 
 The cluster takes over the backups if the hosts are the original's: one of its nodes has survived, or they have the addresses of its
 etcd members. On other hosts it sends no backups, unless you add --take-over. With --recover, or a file for --copy, the target need
-not work."#,
+not work.
+
+With --practice, no Pod outside kube-system and the Pod network starts until you run the command that is printed at the end."#,
 )
 .example(
     r#"  {program} cluster restore cluster.yaml

@@ -16,7 +16,7 @@ use kubeadm::config::newer_cluster;
 use kubeadm::context::finding::CheckName;
 use kubeadm::control_plane::hardened;
 use kubeadm::observed::restored;
-use kubeadm::observed::restored::CONFIGURATION;
+use kubeadm::observed::restored::{CONFIGURATION, Workloads};
 use kubeadm::preflight::Check;
 use kubeadm::situation::{Operation, Permit};
 
@@ -24,6 +24,7 @@ use super::{
     BackupContents, ControlPlane, EmptyHostPlan, Making, MountSource, RestoreError, RestoreRequest, Restored,
     rebuild,
 };
+use crate::etcd::restore_notes::RestoreNotes;
 use crate::etcd::snapshot::sealed;
 
 /// The certificates and keys that were saved with a snapshot.
@@ -139,12 +140,21 @@ fn install_files(
         host.create_directories(file.parent().unwrap_or(file), 0o700)?;
         host.write_file(&FileSpec::new(file, 0o600, &[]))?;
     }
+    order_workloads(context)?;
     host.write_file(&FileSpec::new(Path::new(CONFIGURATION), 0o600, plan.configuration.as_bytes()))?;
     if backup.manifest(Component::KubeApiServer).is_some() {
         let path = restored::saved_configuration(context);
         host.write_file(&FileSpec::new(&path, 0o600, plan.stored_cluster.as_bytes()))?;
     }
     Ok(())
+}
+
+/// Tells `init` whether to hold the workloads. Only the record of a `cluster restore --practice` asks for that.
+fn order_workloads(context: Context<'_>) -> Result<(), HostError> {
+    let is_practice = RestoreNotes::observe(context).record.is_some_and(|record| record.is_practice);
+    let word = if is_practice { Workloads::Hold } else { Workloads::Start }.word();
+    context.host.create_directories(&context.state_directory.join(restored::MANIFESTS), 0o700)?;
+    context.host.write_file(&FileSpec::new(&restored::workloads_order(context), 0o600, word.as_bytes()))
 }
 
 #[cfg(test)]

@@ -6,12 +6,13 @@ use std::path::Path;
 use cluster::artifacts::layout::KUBERNETES_DIR;
 use host::{Host, KeepTop};
 use kubeadm::Context;
-use kubeadm::observed::restored::CONFIGURATION;
+use kubeadm::observed::restored::{CONFIGURATION, Workloads};
 use kubeadm::testbed::stored;
 use pki::{Certificate, PrivateKey};
 
 use super::{FORMER_LOG, SNAPSHOT, assert_replaced, places_of_former_data, request, stored_snapshot};
 use crate::etcd::restore::{KeptKeys, RestoreError, RestoreRequest};
+use crate::etcd::restore_notes::RestoreRecord;
 use crate::restore::{RestoreOutcome, restore};
 use crate::testbed::{Interruption, TestNode, with_node};
 
@@ -63,6 +64,21 @@ fn the_host_gets_all_that_init_needs() {
             )
         );
     });
+}
+
+#[test]
+fn only_a_practice_run_orders_init_to_hold_the_workloads() {
+    for (is_practice, expected) in [(true, Workloads::Hold), (false, Workloads::Start)] {
+        with_node(async |node| {
+            empty(node);
+            let order = node.run(async |context| {
+                RestoreRecord { is_practice, ..RestoreRecord::default() }.save(context).unwrap();
+                restore_with_keys(context).await.unwrap();
+                Workloads::observe(context).unwrap()
+            });
+            assert_eq!(order.await, Some(expected));
+        });
+    }
 }
 
 #[test]
