@@ -9,6 +9,7 @@ use cluster::kube::{ApiError, Client, ObjectPath};
 use jiff::Timestamp;
 use kubeadm::network::{Kubelet, Traffic};
 use kubeadm::observed::node_object::created;
+use kubeadm::observed::workload_hold::WorkloadHold;
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
@@ -48,6 +49,8 @@ pub(super) struct Objects {
     pub refusing: Vec<(String, String)>,
     /// Webhooks whose Service has no ready endpoint.
     pub dead_webhooks: Vec<Webhook>,
+    /// Gathered only on a control-plane node.
+    pub workload_hold: Option<WorkloadHold>,
     /// The kinds of the missing RBAC objects that let joining nodes get Node objects.
     pub missing_join_rights: Vec<&'static str>,
     /// Ready nodes whose kubelet is unreachable from here, each with the address that was tried.
@@ -185,6 +188,13 @@ impl Objects {
             dead_webhooks: failed
                 .unless_failed("the webhooks", dead_webhooks(client).await)
                 .unwrap_or_default(),
+            workload_hold: if status.has_control_plane {
+                failed
+                    .unless_failed("whether the workloads are held", WorkloadHold::observe(client).await)
+                    .flatten()
+            } else {
+                None
+            },
             missing_join_rights: if status.has_control_plane {
                 failed
                     .unless_failed("whether nodes may join", missing_join_rights(client).await)

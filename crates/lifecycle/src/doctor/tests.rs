@@ -156,6 +156,7 @@ fn healthy() -> Case {
             load_balancers: Some(Vec::new()),
             refusing: Vec::new(),
             dead_webhooks: Vec::new(),
+            workload_hold: None,
             missing_join_rights: Vec::new(),
             load: Load {
                 count: Some(crate::capacity::PodCount { pods: 0, containers: None }),

@@ -8,6 +8,7 @@ use host::{Code, ShellWord};
 use jiff::{SignedDuration, Timestamp};
 use kubeadm::observed::anonymous_access::AnonymousRefusal;
 use kubeadm::observed::node_object::condition;
+use kubeadm::observed::workload_hold::WorkloadHold;
 use serde_json::Value;
 
 use super::Rule;
@@ -19,7 +20,8 @@ use crate::doctor::part::Part;
 use crate::doctor::system_pod::SystemPod;
 use crate::readdress::{HOSTS_FILE, addresses_in_hosts_file};
 
-pub(super) const RULES: &[Rule] = &[endpoint, webhooks, api_services, join_rights, discovery, requests, pods];
+pub(super) const RULES: &[Rule] =
+    &[endpoint, held_workloads, webhooks, api_services, join_rights, discovery, requests, pods];
 
 const JOIN_RIGHTS: Code = Code("doctor.join-rights");
 /// A Pod may take this long to start, and a CSR this long to be approved, before it is reported.
@@ -96,8 +98,25 @@ fn follow_move(look: &Look<'_>, endpoint: &str) -> Option<Step> {
     Some(step.with_placeholders(&["ADDRESS", "FORMER"]))
 }
 
+fn workload_hold<'a>(look: &'a Look<'_>) -> Option<&'a WorkloadHold> {
+    look.objects.as_ref()?.workload_hold.as_ref()
+}
+
+fn held_workloads(look: &Look<'_>) -> Vec<Fault> {
+    let note = |hold: &WorkloadHold| {
+        let message =
+            format!("a practice restore holds all Pods outside {}", hold.exempt_namespaces.join(", "));
+        let start = Step::decision("if they may run with the original's Secrets, start them")
+            .running(format!("kubectl {}", WorkloadHold::release_arguments()));
+        Fault::note(Part::Pods, Code("doctor.unfinished"), message).advise(start)
+    };
+    workload_hold(look).map(note).into_iter().collect()
+}
+
 fn webhooks(look: &Look<'_>) -> Vec<Fault> {
-    let dead = look.objects.iter().flat_map(|objects| &objects.dead_webhooks);
+    // A hold suspends the webhooks.
+    let objects = look.objects.iter().filter(|objects| objects.workload_hold.is_none());
+    let dead = objects.flat_map(|objects| &objects.dead_webhooks);
     let fault = |webhook: &Webhook| {
         let Webhook { configuration, service, has_service, is_for_pods } = webhook;
         let code = Code("doctor.webhook");
@@ -144,7 +163,11 @@ fn api_services(look: &Look<'_>) -> Vec<Fault> {
                     .running(format!("kubectl delete apiservice {}", ShellWord::new(name))),
             )
     };
-    unavailable.map(fault).collect()
+    let is_held = |service: &Value| {
+        let namespace = service["spec"]["service"]["namespace"].as_str();
+        workload_hold(look).zip(namespace).is_some_and(|(hold, namespace)| hold.covers(namespace))
+    };
+    unavailable.filter(|service| !is_held(service)).map(fault).collect()
 }
 
 fn join_rights(look: &Look<'_>) -> Vec<Fault> {

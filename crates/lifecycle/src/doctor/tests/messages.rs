@@ -35,3 +35,16 @@ fn a_webhook_without_a_service_is_told_from_one_without_pods() {
     assert!(said(false).ends_with("asks Service n/policy, which does not exist"));
     assert!(said(true).ends_with("asks Service n/policy, which has no Pod that is ready"));
 }
+
+#[test]
+fn held_workloads_are_one_note_and_explain_their_webhooks() {
+    let mut case = healthy();
+    let (configuration, service) = ("ValidatingWebhookConfiguration policy".into(), "n/policy".into());
+    case.objects.dead_webhooks =
+        vec![Webhook { configuration, service, has_service: true, is_for_pods: true }];
+    let exempt_namespaces = vec!["kube-system".into()];
+    case.objects.workload_hold = Some(kubeadm::observed::workload_hold::WorkloadHold { exempt_namespaces });
+    let found = faults(case);
+    assert!(found.len() == 1 && !found[0].is_error());
+    assert_eq!(found[0].message, "a practice restore holds all Pods outside kube-system");
+}
