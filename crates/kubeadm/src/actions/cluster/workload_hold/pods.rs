@@ -90,7 +90,7 @@ async fn recreate(api: &PatientClient<'_>, pod: &BoundPod) -> Result<Option<Stri
     }
     api.ask(async || client.delete_at_once(&path).await).await?;
     let successor = without_node(&former);
-    let is_verdict = |e: &ApiError| e.is_final() || e.is_forbidden() || e.is_not_found();
+    let is_verdict = |e: &ApiError| matches!(e, ApiError::Status { code: 400 | 403 | 404 | 422, .. });
     let may_pass = |e: &ApiError| !is_verdict(e) && !e.is_already_exists();
     let deadline = Deadline::after(api.timeout);
     match Poll::shared().retry_while(deadline, may_pass, async || client.create(&successor).await).await {
