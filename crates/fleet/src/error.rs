@@ -67,6 +67,14 @@ pub enum FleetError {
         /// The help of all errors that have one.
         help: Option<String>,
     },
+    /// A host accepts the login, and lacks the space for this program.
+    #[error("some hosts cannot be used")]
+    NoRoom {
+        /// The name of the host in the cluster file.
+        host: String,
+        /// How much space there is, and how much is needed.
+        reason: String,
+    },
     /// A command on a host has failed.
     #[error("{command} failed on {host}: {reason}")]
     Command {
@@ -242,7 +250,7 @@ impl FleetError {
         }
         let help = Self::help_of_all(&errors);
         let faults = errors.into_iter().flat_map(|error| match error {
-            Self::Unreachable { faults, .. } => faults,
+            Self::Unreachable { .. } | Self::NoRoom { .. } => error.faults(),
             Self::Command { host, command, reason, .. } => {
                 let message = format!("{command} failed: {reason}");
                 vec![Fault { place: Some(host), message, suggestion: None }]
@@ -275,7 +283,7 @@ impl Explain for FleetError {
             Self::File { .. } | Self::MissingBackupFiles { .. } => "cluster.file",
             Self::Read { .. } => "cluster.read",
             Self::NoClient(_) => "cluster.no-ssh",
-            Self::Unreachable { .. } => "cluster.unreachable",
+            Self::Unreachable { .. } | Self::NoRoom { .. } => "cluster.unreachable",
             Self::Command { .. } => "cluster.command",
             Self::Undrained { .. } => "cluster.undrained",
             Self::DrainBlocked { .. } => "cluster.drain-blocked",
@@ -314,6 +322,9 @@ impl Explain for FleetError {
             Self::WaitTimedOut { .. } => {
                 "fix the cause or raise drain.timeout, and run the command again: it does what is left".into()
             }
+            Self::NoRoom { .. } => {
+                "free space there; to remove such a host, you can also switch it off".into()
+            }
             Self::NoClient(_) => "install the package openssh-client".into(),
             Self::Busy { .. } => "wait until that run has ended, then run the command again".into(),
             Self::Stale { .. } => {
@@ -337,6 +348,9 @@ impl Explain for FleetError {
             | Self::Manifests { faults }
             | Self::NotWorking { faults, .. }
             | Self::Unreachable { faults, .. } => faults.clone(),
+            Self::NoRoom { host, reason } => {
+                vec![Fault { place: Some(host.clone()), message: reason.clone(), suggestion: None }]
+            }
             _ => self.inner().map(Explain::faults).unwrap_or_default(),
         }
     }

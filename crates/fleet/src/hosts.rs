@@ -91,8 +91,10 @@ impl<'a> Arrival<'a> {
         mut self,
         on_wait: impl Fn(&str, &str) + Sync,
     ) -> Result<(Fleet<'a>, FleetState), FleetError> {
-        // A machine that is gone can leave the cluster.
-        self.errors.retain(|(host, _)| host.state == State::Present);
+        // A machine that is gone can leave the cluster. One whose disk is full may still run its Pods.
+        self.errors.retain(|(host, error)| {
+            host.state == State::Present || matches!(error, FleetError::NoRoom { .. })
+        });
         if self.errors.iter().any(|(host, _)| self.unresponsive.contains(&host.name)) {
             let nodes = self.fleet.nodes(&self.hosts).ok();
             self.leave_out_off_workers(nodes.as_deref());

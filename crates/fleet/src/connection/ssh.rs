@@ -9,8 +9,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, STATE_DIR};
-use host::{Explain, ShellWord};
-use kubeadm::actions::etcd::space;
+use host::ShellWord;
+use kubeadm::actions::etcd::space::SpaceError;
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::agent::requests::ObserveFacts;
 use lifecycle::agent::uploads::{DIRECTORY, PROGRAM_PREFIX};
@@ -33,6 +33,8 @@ const PARENT: &str = "/var/lib";
 const GREETING: &str = "kubewright-host";
 /// The timeout for the SSH login.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
+/// The space that stays free beside this program. It is small, because `cluster exec` must reach a nearly full host to clean it.
+const PROGRAM_MARGIN_BYTES: u64 = 64 << 20;
 
 /// The transport to a real host.
 #[derive(Debug)]
@@ -156,8 +158,12 @@ impl SshTransport {
         let [_device, _size, _used, free, _share, mount, ..] = columns else { return Ok(()) };
         let Ok(kilobytes) = free.parse::<u64>() else { return Ok(()) };
         let directory = if mount.starts_with(PARENT) { *mount } else { PARENT };
-        space::require_of_free(Path::new(directory), kilobytes.saturating_mul(1024), length)
-            .map_err(|full| FleetError::unfit(&self.name, &full.to_string(), full.help()))
+        let (free, needed) = (kilobytes.saturating_mul(1024), length.saturating_add(PROGRAM_MARGIN_BYTES));
+        if free >= needed {
+            return Ok(());
+        }
+        let full = SpaceError::Full { directory: directory.into(), free, needed, copies: Vec::new() };
+        Err(FleetError::NoRoom { host: self.name.clone(), reason: full.to_string() })
     }
 
     /// The error for an agent that has not answered its first request. `said` is what the host has printed.

@@ -39,6 +39,18 @@ fn a_host_that_refuses_its_facts_is_not_reached_and_a_held_lock_names_its_holder
 }
 
 #[test]
+fn an_absent_host_with_a_full_disk_is_not_taken_for_gone() {
+    let mut file = two_hosts();
+    file.hosts[1].state = State::Absent;
+    let mut arrival = Fleet::played(&file, |host, _| match host {
+        "cp1" => Ok(json!(HostFacts::default())),
+        _ => Err("it is full".into()),
+    });
+    arrival.errors[0].1 = FleetError::NoRoom { host: "w1".into(), reason: "it is full".into() };
+    assert!(matches!(arrival.complete(|_, _| {}), Err(FleetError::NoRoom { .. })));
+}
+
+#[test]
 fn one_login_at_a_jump_host_serves_those_with_the_same_key_and_options() {
     let host = |name: &str, jump: &str, key: &str, agent: &str| {
         let given = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());

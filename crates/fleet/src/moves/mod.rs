@@ -5,6 +5,7 @@ mod run;
 
 use std::collections::BTreeMap;
 
+use host::Explain;
 use host::parallel::in_parallel;
 use lifecycle::readdress::ReaddressPlan;
 use lifecycle::readdress::requests::{ListStoredNodes, PlanMove};
@@ -42,7 +43,7 @@ impl Arrival<'_> {
         }
         let unreached = self.errors.iter().filter(|(host, _)| host.state == State::Present);
         let reasons = |(host, error): &(&HostSpec, FleetError)| match error {
-            FleetError::Unreachable { faults, .. } => faults.clone(),
+            FleetError::Unreachable { .. } | FleetError::NoRoom { .. } => error.faults(),
             other => vec![detection::fault(host, other.to_string())],
         };
         let faults: Vec<_> = unreached.flat_map(reasons).collect();

@@ -90,15 +90,6 @@ pub fn share_file_system(host: &dyn Observe, one: &Path, other: &Path) -> Result
     Ok(one == other || device(&one).is_some_and(|own| device(&other) == Some(own)))
 }
 
-/// Checks that `bytes` and the margin fit into the `free` bytes of a directory, on a host that cannot be observed yet.
-pub fn require_of_free(directory: &Path, free: u64, bytes: u64) -> Result<(), SpaceError> {
-    let needed = bytes.saturating_add(MARGIN);
-    if free >= needed {
-        return Ok(());
-    }
-    Err(SpaceError::Full { directory: directory.into(), free, needed, copies: Vec::new() })
-}
-
 /// The directory itself, or its nearest ancestor that exists.
 pub fn existing(host: &dyn Observe, directory: &Path) -> Result<PathBuf, HostError> {
     let mut found = directory.ancestors().filter_map(|it| host.canonical(it).transpose());
