@@ -8,6 +8,7 @@ mod mentions;
 mod table;
 
 use host::ShellWord;
+use lifecycle::agent::uploads;
 use serde_json::Value;
 
 pub use mentions::{BareFlag, bare_flags};
@@ -42,6 +43,13 @@ impl Adviser<'_> {
                 Some(Counterpart::List(field)) => {
                     setting(field, flag.value.map(|values| format!("[{values}]")).as_deref())
                 }
+                // Without its input, the command would lack all that the cluster file says.
+                Some(Counterpart::ByHand) if self.has_input => {
+                    format!(
+                        "{} (the cluster file has no field for it)",
+                        text.get(range.clone()).unwrap_or_default()
+                    )
+                }
                 Some(Counterpart::ByHand) if !self.words.is_empty() => {
                     let written = text.get(range.clone()).unwrap_or_default();
                     let line = format!("`{}` on {}", self.line_with(flag.name, written), self.host);
@@ -71,12 +79,14 @@ impl Adviser<'_> {
         event
     }
 
-    /// The command line with one more flag. It lacks `--yes`, so that the user sees the node's question.
+    /// The command line with one more flag. It lacks `--yes`, so that the user sees the node's question, and uploads, which are
+    /// gone after the run.
     fn line_with(self, name: &str, written: &str) -> String {
         let flag = format!("--{name}");
         let has_flag = self.words.iter().any(|word| word.split('=').next() == Some(flag.as_str()));
-        let keeps_flags = !self.has_input && !has_flag;
-        let words = self.words.iter().copied().take_while(|word| keeps_flags || !word.starts_with('-'));
+        let words = self.words.iter().copied().take_while(|word| !has_flag || !word.starts_with('-'));
+        let words =
+            words.map(|word| if word.starts_with(uploads::DIRECTORY) { "COPY-OF-YOUR-FILE" } else { word });
         format!("kubewright {} {written}", ShellWord::line(words.filter(|word| *word != "--yes")))
     }
 }
@@ -118,7 +128,11 @@ mod tests {
         );
         assert_eq!(
             fit("join --config /dev/stdin", "join with --discovery-file FILE, a kubeconfig"),
-            "join with `kubewright join --discovery-file FILE` on w1, a kubeconfig"
+            "join with --discovery-file FILE (the cluster file has no field for it), a kubeconfig"
+        );
+        assert_eq!(
+            fit("network apply /var/lib/kubewright/fleet/network.yaml", "overwrite them with --force"),
+            "overwrite them with `kubewright network apply COPY-OF-YOUR-FILE --force` on w1"
         );
     }
 
