@@ -106,6 +106,9 @@ pub struct Plan {
     /// The nodes that are removed from the cluster without any change to their machines.
     #[serde(skip)]
     pub forgotten: Vec<KnownNode>,
+    /// The nodes whose name another machine takes over when it joins.
+    #[serde(skip)]
+    pub replaced: BTreeSet<String>,
     /// The addresses of current and future API servers, as `endpoint proxy start` takes them.
     #[serde(skip)]
     pub api_servers: Vec<String>,
@@ -366,7 +369,12 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let gone: BTreeSet<String> =
         steps.iter().filter(|step| step.action == Action::Forget).map(|step| step.host.clone()).collect();
     let is_forgotten = |node: &&KnownNode| gone.contains(&node.name);
+    let is_replaced = |node: &&KnownNode| {
+        seen.hosts.get(&node.name).is_some_and(|(found, _)| found.is_other_machine_than(node))
+            && steps.iter().any(|step| step.action.creates_node() && step.host == node.name)
+    };
     let plan = Plan {
+        replaced: seen.nodes.iter().filter(is_replaced).map(|node| node.name.clone()).collect(),
         patch: None,
         drains: DrainOutlook::default(),
         takes_over: false,

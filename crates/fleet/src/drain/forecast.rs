@@ -65,8 +65,9 @@ impl Fleet<'_> {
                 present.map(|host| host.name.clone()).filter(|name| self.connections.contains_key(name)),
             );
         }
-        let leaving =
+        let mut leaving =
             hosts_with(|action| matches!(action, Action::Remove | Action::FinishRemoval | Action::Forget));
+        leaving.extend(plan.replaced.iter().cloned());
         PlannedDrains { drained, leaving, losses: self.file.drain.losses() }
     }
 }

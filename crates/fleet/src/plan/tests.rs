@@ -535,3 +535,17 @@ fn the_endpoint_is_provided_before_it_is_used() {
     let taken = new().map(|found| HostFacts { is_proxy_port_taken: true, ..found });
     assert!(matches!(steps("", taken), Err(FleetError::Unfit { faults }) if faults.len() == 3));
 }
+
+#[test]
+fn a_node_is_replaced_if_another_machine_joins_with_its_name() {
+    let file = ClusterFile::parse(Path::new("c"), FILE).unwrap();
+    let replaced = |machine: &str| {
+        let hosts = [member("cp1", true), prepared("w1")].map(|found| (found.host_name.clone(), (found, 0)));
+        let nodes = vec![KnownNode { name: "w1".into(), machine: machine.into(), ..KnownNode::default() }];
+        plan(&file, &FleetState { hosts: hosts.into(), nodes, ..FleetState::default() })
+            .unwrap()
+            .replaced
+            .len()
+    };
+    assert_eq!([replaced("former"), replaced("w1")], [1, 0]);
+}
