@@ -10,7 +10,11 @@ use crate::render::table;
 /// The notes for findings. A plan with one that is certain to block is refused, and never shown.
 const NOTES: [(DrainEffect, &str); 2] = [
     (DrainEffect::Loses, "this data and these Pods are lost"),
-    (DrainEffect::MayBlock, "these Pods block a drain, unless that changes in time"),
+    (
+        DrainEffect::MayBlock,
+        "these Pods may block a drain: it waits for a budget, but fails at once rather than lose a Pod or its data; \
+         an upgrade or a patch then tries that node again after the others",
+    ),
 ];
 const HELP_FOR_VOLUMES: &str =
     "  help: Pods that need such a volume stay Pending; copy or move its data first\n";

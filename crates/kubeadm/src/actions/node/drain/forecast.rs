@@ -9,7 +9,6 @@ use serde_json::Value;
 use super::budgets::Budgets;
 use super::fate::{Fate, Loss, Losses, fate, losses_of};
 use super::{closed_for, is_down, local_volumes, name_of};
-use crate::observed::node_object::controller;
 
 /// The drains and removals of a run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -152,12 +151,12 @@ async fn of_pods(
 }
 
 fn of_loss(pod: &Value, node: Option<&str>, loss: &Loss, losses: Losses) -> Option<DrainFinding> {
-    let is_of_job = controller(pod).is_some_and(|owner| owner["kind"] == "Job");
+    let ends_by_itself = matches!(pod["spec"]["restartPolicy"].as_str(), Some("Never" | "OnFailure"));
     let (effect, remark) = match node {
         None if losses.allow(loss) => return None,
         None => (DrainEffect::MayBlock, ", and may start on a node before its drain"),
         Some(_) if losses.allow(loss) => (DrainEffect::Loses, ""),
-        Some(_) if is_of_job => (DrainEffect::MayBlock, " until its Job ends"),
+        Some(_) if ends_by_itself => (DrainEffect::MayBlock, ", and has not ended yet"),
         Some(_) => (DrainEffect::Blocks, ""),
     };
     let concern = if *loss == Loss::Unmanaged { Concern::Unmanaged } else { Concern::EmptyDir };
@@ -240,7 +239,9 @@ mod tests {
         let on = |node: Value| with(with_data("ReplicaSet"), "spec", "nodeName", node);
         let of = |pod: Value| effects(TWO_NODES, &[&pod], &[], Losses::default());
         assert_eq!(of(with_data("")), [Blocks, Blocks]);
-        assert_eq!([of(with_data("Job")), of(on(Value::Null))], [[MayBlock], [MayBlock]]);
+        let restarting = |policy: &str| of(with(with_data("Runner"), "spec", "restartPolicy", json!(policy)));
+        assert_eq!(["Never", "OnFailure", "Always"].map(restarting), [[MayBlock], [MayBlock], [Blocks]]);
+        assert_eq!(of(on(Value::Null)), [MayBlock]);
         assert!([pod("ReplicaSet"), with_data("DaemonSet"), on(json!("w1"))].map(of).concat().is_empty());
         let data = Losses { local_data: true, unmanaged: false };
         assert_eq!(effects(TWO_NODES, &[&with_data("")], &[], data), [Blocks, Loses]);
