@@ -8,12 +8,16 @@ use crate::render::document::Document;
 use crate::render::table;
 
 /// The notes for findings. A plan with one that is certain to block is refused, and never shown.
-const NOTES: [(DrainEffect, &str); 2] = [
+const NOTES: [(DrainEffect, &str); 3] = [
     (DrainEffect::Loses, "this data and these Pods are lost"),
     (
         DrainEffect::MayBlock,
         "these Pods may block a drain: it waits for a budget, but fails at once rather than lose a Pod or its data; \
          an upgrade or a patch then tries that node again after the others",
+    ),
+    (
+        DrainEffect::Stays,
+        "these Pods stay on the only node; a reboot can destroy a Pod without a controller, and an emptyDir volume in memory",
     ),
 ];
 const HELP_FOR_VOLUMES: &str =
@@ -63,6 +67,7 @@ pub(super) fn document(outlook: &DrainOutlook) -> Document {
             DrainEffect::Blocks => "blocks",
             DrainEffect::Loses => "loses",
             DrainEffect::MayBlock => "may-block",
+            DrainEffect::Stays => "stays",
         };
         let cause = match finding.concern {
             Concern::LocalVolume => "local-volume",

@@ -53,6 +53,8 @@ pub enum DrainEffect {
     Loses,
     /// The drain fails, unless the cause ends in time.
     MayBlock,
+    /// The Pod stays on the only node, where a reboot may destroy it or its data.
+    Stays,
 }
 
 /// The cause of a finding.
@@ -90,8 +92,14 @@ pub async fn foresee(client: &Client, planned: &PlannedDrains) -> Result<DrainFo
     if !planned.drained.is_empty() {
         forecast.findings = of_pods(client, planned, &down).await?;
     }
-    // The only node keeps the Pods that cannot be evicted.
-    forecast.findings.retain(|finding| nodes != 1 || finding.effect == DrainEffect::Loses);
+    // The only node keeps the Pods that cannot be evicted. If it leaves, another has joined before its drain.
+    if nodes == 1 && leaving.is_empty() {
+        for finding in &mut forecast.findings {
+            if matches!(finding.effect, DrainEffect::Blocks | DrainEffect::MayBlock) {
+                finding.effect = DrainEffect::Stays;
+            }
+        }
+    }
     if !leaving.is_empty() {
         let volumes = ObjectPath::collection("v1", "PersistentVolume", "")?;
         forecast
@@ -185,7 +193,7 @@ fn of_volume(volume: &Value, leaving: &BTreeMap<String, String>) -> Option<Drain
 mod tests {
     use serde_json::json;
 
-    use super::DrainEffect::{Blocks, Loses, MayBlock};
+    use super::DrainEffect::{Blocks, Loses, MayBlock, Stays};
     use super::*;
     use crate::testbed::Testbed;
     use crate::testbed::api::Api;
@@ -245,7 +253,10 @@ mod tests {
         assert!([pod("ReplicaSet"), with_data("DaemonSet"), on(json!("w1"))].map(of).concat().is_empty());
         let data = Losses { local_data: true, unmanaged: false };
         assert_eq!(effects(TWO_NODES, &[&with_data("")], &[], data), [Blocks, Loses]);
-        assert_eq!(effects(&["True"], &[&with_data("")], &[budget("b", 1, 1, 0)], data), [Loses]);
+        assert_eq!(
+            effects(&["True"], &[&with_data("")], &[budget("b", 1, 1, 0)], data),
+            [Loses, Stays, Stays]
+        );
     }
 
     #[test]
