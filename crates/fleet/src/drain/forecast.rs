@@ -68,7 +68,14 @@ impl Fleet<'_> {
         let mut leaving =
             hosts_with(|action| matches!(action, Action::Remove | Action::FinishRemoval | Action::Forget));
         leaving.extend(plan.replaced.iter().cloned());
-        PlannedDrains { drained, leaving, losses: self.file.drain.losses() }
+        // Upgrades come before joins and new taints, but removals and the upgrades of later stages come after joins.
+        let opens_node =
+            |action: Action| action.creates_node() || (action == Action::Mark && !plan.then.is_empty());
+        let mut after_joins = BTreeSet::new();
+        if plan.steps.iter().any(|step| opens_node(step.action)) {
+            after_joins = &drained - &hosts_with(Action::drains);
+        }
+        PlannedDrains { drained, leaving, after_joins, losses: self.file.drain.losses() }
     }
 }
 
@@ -125,13 +132,18 @@ fn remedy_for_budget(concern: &Concern) -> Option<String> {
         Concern::UnmeetableBudget { namespace, name } => Some(format!(
             r#"add replicas, or run: kubectl -n {namespace} patch poddisruptionbudget {name} --type merge -p '{{"spec":{{"minAvailable":null,"maxUnavailable":1}}}}'"#
         )),
+        Concern::BudgetWithoutPlace { namespace, name } => Some(format!(
+            r#"add a node first, or accept the outage: kubectl -n {namespace} patch poddisruptionbudget {name} --type merge -p '{{"spec":{{"minAvailable":null,"maxUnavailable":"100%"}}}}'"#
+        )),
         Concern::SeveralBudgets { namespace, names } => Some(format!(
             "keep only one, for example: kubectl -n {namespace} delete poddisruptionbudget {}",
             names.get(1..)?.join(" ")
         )),
-        Concern::ExhaustedBudget { .. } | Concern::LocalVolume | Concern::Unmanaged | Concern::EmptyDir => {
-            None
-        }
+        Concern::ExhaustedBudget { .. }
+        | Concern::NoOtherNode
+        | Concern::LocalVolume
+        | Concern::Unmanaged
+        | Concern::EmptyDir => None,
     }
 }
 

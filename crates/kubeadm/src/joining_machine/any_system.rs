@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::network::{Placement, placement};
+use crate::observed::node_object::tolerates;
 
 /// The DaemonSets that run on this Windows node and would also run on it with Linux, as `namespace/name`.
 pub fn for_any_system(daemon_sets: &[Value], node: &Value) -> Vec<String> {
@@ -26,25 +27,6 @@ fn with_linux(node: &Value) -> Value {
         ["kubernetes.io/os", "beta.kubernetes.io/os"].map(|label| (label.to_owned(), json!("linux"))),
     );
     json!({ "metadata": { "name": node["metadata"]["name"], "labels": labels } })
-}
-
-/// Whether Pods tolerate the node's lasting taints. Kubernetes itself removes those that stand for a condition.
-fn tolerates(pod: &Value, node: &Value) -> bool {
-    let lasts = |taint: &&Value| {
-        taint["effect"] != "PreferNoSchedule" && !text(taint, "key").starts_with("node.kubernetes.io/")
-    };
-    let is_tolerated = |taint: &Value| {
-        pod["tolerations"].as_array().into_iter().flatten().any(|toleration| {
-            let is_same = |field: &str| text(toleration, field) == text(taint, field);
-            let covers = |field: &str| text(toleration, field).is_empty() || is_same(field);
-            covers("key") && covers("effect") && (toleration["operator"] == "Exists" || is_same("value"))
-        })
-    };
-    node["spec"]["taints"].as_array().into_iter().flatten().filter(lasts).all(is_tolerated)
-}
-
-fn text<'a>(object: &'a Value, field: &str) -> &'a str {
-    object[field].as_str().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -52,6 +52,25 @@ pub fn internal_addresses(node: &Value) -> Vec<String> {
     internal.filter_map(|it| it["address"].as_str().map(str::to_owned)).collect()
 }
 
+/// Whether Pods with this `spec` tolerate the node's lasting taints. Kubernetes itself removes those that stand for a condition.
+pub(crate) fn tolerates(pod: &Value, node: &Value) -> bool {
+    let lasts = |taint: &&Value| {
+        taint["effect"] != "PreferNoSchedule" && !text(taint, "key").starts_with("node.kubernetes.io/")
+    };
+    let is_tolerated = |taint: &Value| {
+        pod["tolerations"].as_array().into_iter().flatten().any(|toleration| {
+            let is_same = |field: &str| text(toleration, field) == text(taint, field);
+            let covers = |field: &str| text(toleration, field).is_empty() || is_same(field);
+            covers("key") && covers("effect") && (toleration["operator"] == "Exists" || is_same("value"))
+        })
+    };
+    node["spec"]["taints"].as_array().into_iter().flatten().filter(lasts).all(is_tolerated)
+}
+
+fn text<'a>(object: &'a Value, field: &str) -> &'a str {
+    object[field].as_str().unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

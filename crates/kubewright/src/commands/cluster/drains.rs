@@ -8,7 +8,7 @@ use crate::render::document::Document;
 use crate::render::table;
 
 /// The notes for findings. A plan with one that is certain to block is refused, and never shown.
-const NOTES: [(DrainEffect, &str); 3] = [
+const NOTES: [(DrainEffect, &str); 4] = [
     (DrainEffect::Loses, "this data and these Pods are lost"),
     (
         DrainEffect::MayBlock,
@@ -19,6 +19,7 @@ const NOTES: [(DrainEffect, &str); 3] = [
         DrainEffect::Stays,
         "these Pods stay on the only node; a reboot can destroy a Pod without a controller, and an emptyDir volume in memory",
     ),
+    (DrainEffect::Interrupts, "evicted Pods stay down until their node is back, or another can take them"),
 ];
 const HELP_FOR_VOLUMES: &str =
     "  help: Pods that need such a volume stay Pending; copy or move its data first\n";
@@ -68,12 +69,15 @@ pub(super) fn document(outlook: &DrainOutlook) -> Document {
             DrainEffect::Loses => "loses",
             DrainEffect::MayBlock => "may-block",
             DrainEffect::Stays => "stays",
+            DrainEffect::Interrupts => "interrupts",
         };
         let cause = match finding.concern {
             Concern::LocalVolume => "local-volume",
             Concern::UnmeetableBudget { .. }
             | Concern::SeveralBudgets { .. }
+            | Concern::BudgetWithoutPlace { .. }
             | Concern::ExhaustedBudget { .. } => "budget",
+            Concern::NoOtherNode => "no-other-node",
             Concern::Unmanaged => "unmanaged",
             Concern::EmptyDir => "empty-dir",
         };

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::fate::is_over;
 use super::forecast::Concern;
+use super::places::Place;
 use crate::observed::label_selector::selects;
 use crate::observed::node_object::{controller, is_ready};
 
@@ -18,12 +19,29 @@ struct Budget {
     selector: Value,
     /// An operator owns the budget.
     has_owner: bool,
-    allows_eviction: bool,
+    /// How many evictions the budget allows now.
+    allowed: u64,
+    /// How many it allows at best. `None` if it requires no Pod, or if its status is outdated.
+    allowed_at_best: Option<u64>,
+    /// The ready Pods that no other node takes, by their node.
+    stranded: BTreeMap<String, Vec<Place>>,
     /// The budget requires all of its Pods.
     is_unmeetable: bool,
     allows_unready: bool,
     /// How many Pods the budget selects, by the UID of their controller.
     selected: BTreeMap<String, usize>,
+}
+
+impl Budget {
+    /// Whether the drain of `node` needs more evictions than the budget allows, because no successor can start; and whether that is certain.
+    fn lacks_place(&self, node: &str) -> Option<bool> {
+        let (stranded, at_best) = (self.stranded.get(node)?, self.allowed_at_best?);
+        let for_good = stranded.iter().filter(|place| **place == Place::Never).count();
+        let exceeds = |pods: usize, limit: u64| u64::try_from(pods).is_ok_and(|pods| pods > limit);
+        // A budget that requires all of its Pods blocks wherever they could go.
+        let is_certain = exceeds(for_good, at_best) || self.is_unmeetable;
+        exceeds(stranded.len(), self.allowed).then_some(is_certain)
+    }
 }
 
 /// The budgets of a cluster.
@@ -49,12 +67,16 @@ impl Budgets {
         let number = |value: &Value| value.as_u64().unwrap_or_default();
         let is_current = number(&status["observedGeneration"]) >= number(&metadata["generation"]);
         let expected = number(&status["expectedPods"]);
+        let (desired, allowed) = (number(&status["desiredHealthy"]), number(&status["disruptionsAllowed"]));
         self.by_namespace.entry(text(&metadata["namespace"])).or_default().push(Budget {
             name: text(&metadata["name"]),
             selector: budget["spec"]["selector"].clone(),
             has_owner: metadata["ownerReferences"].as_array().is_some_and(|owners| !owners.is_empty()),
-            allows_eviction: number(&status["disruptionsAllowed"]) > 0,
-            is_unmeetable: is_current && expected > 0 && number(&status["desiredHealthy"]) >= expected,
+            allowed,
+            allowed_at_best: (is_current && desired > 0)
+                .then(|| expected.saturating_sub(desired).max(allowed)),
+            stranded: BTreeMap::new(),
+            is_unmeetable: is_current && expected > 0 && desired >= expected,
             allows_unready: budget["spec"]["unhealthyPodEvictionPolicy"] == "AlwaysAllow",
             selected: BTreeMap::new(),
         });
@@ -89,8 +111,16 @@ impl Budgets {
         })
     }
 
-    /// Returns what refuses the Pod's eviction now, and whether that is certain to last.
-    pub(super) fn obstacle(&self, pod: &GuardedPod) -> Option<(Concern, bool)> {
+    /// Notes that no other node takes a ready Pod of `node`. Call it for all such Pods before [`Self::obstacle`].
+    pub(super) fn strand(&mut self, pod: &GuardedPod, node: &str, place: Place) {
+        let of_namespace = self.by_namespace.get_mut(&pod.namespace).into_iter().flatten();
+        for budget in of_namespace.filter(|budget| pod.budgets.contains(&budget.name)) {
+            budget.stranded.entry(node.to_owned()).or_default().push(place);
+        }
+    }
+
+    /// Returns what refuses the Pod's eviction from `node`, and whether that is certain to last.
+    pub(super) fn obstacle(&self, pod: &GuardedPod, node: &str) -> Option<(Concern, bool)> {
         let of_namespace = self.by_namespace.get(&pod.namespace)?;
         let budgets: Vec<&Budget> = of_namespace.iter().filter(|it| pod.budgets.contains(&it.name)).collect();
         // A budget for only some Pods of a controller selects a role, such as a database's primary, which another Pod can take.
@@ -99,9 +129,15 @@ impl Budgets {
         };
         let is_lasting = !pod.has_operator && !budgets.iter().any(may_yield);
         let namespace = pod.namespace.clone();
+        if let [only] = budgets.as_slice()
+            && let Some(is_certain) = only.lacks_place(node).filter(|_| pod.is_ready)
+        {
+            let concern = Concern::BudgetWithoutPlace { namespace, name: only.name.clone() };
+            return Some((concern, is_certain && is_lasting));
+        }
         match budgets.as_slice() {
             [] => None,
-            [only] if only.allows_eviction || (only.allows_unready && !pod.is_ready) => None,
+            [only] if only.allowed > 0 || (only.allows_unready && !pod.is_ready) => None,
             [only] if only.is_unmeetable && is_lasting => {
                 Some((Concern::UnmeetableBudget { namespace, name: only.name.clone() }, true))
             }

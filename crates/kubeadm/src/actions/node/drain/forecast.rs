@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::budgets::Budgets;
-use super::fate::{Fate, Loss, Losses, fate, losses_of};
+use super::fate::{Fate, Loss, Losses, fate, is_over, losses_of};
+use super::places::{Place, Places};
 use super::{closed_for, is_down, local_volumes, name_of};
+use crate::observed::node_object::is_ready;
 
 /// The drains and removals of a run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -17,6 +19,8 @@ pub struct PlannedDrains {
     pub drained: BTreeSet<String>,
     /// The nodes that leave the cluster for good, with or without a drain.
     pub leaving: BTreeSet<String>,
+    /// The drained nodes whose Pods may find a node that the run adds or opens first.
+    pub after_joins: BTreeSet<String>,
     /// What the user allows the drains to destroy.
     pub losses: Losses,
 }
@@ -55,6 +59,8 @@ pub enum DrainEffect {
     MayBlock,
     /// The Pod stays on the only node, where a reboot may destroy it or its data.
     Stays,
+    /// The run continues, and Pods are down meanwhile.
+    Interrupts,
 }
 
 /// The cause of a finding.
@@ -68,6 +74,10 @@ pub enum Concern {
     SeveralBudgets { namespace: String, names: Vec<String> },
     /// A PodDisruptionBudget allows no eviction for now.
     ExhaustedBudget { namespace: String, name: String },
+    /// A PodDisruptionBudget requires Pods that no other node can take.
+    BudgetWithoutPlace { namespace: String, name: String },
+    /// No other node can take the Pods of a node.
+    NoOtherNode,
     /// A Pod has no controller.
     Unmanaged,
     /// A Pod has an `emptyDir` volume.
@@ -78,9 +88,11 @@ pub enum Concern {
 pub async fn foresee(client: &Client, planned: &PlannedDrains) -> Result<DrainForecast, ApiError> {
     let (mut forecast, mut nodes) = (DrainForecast::default(), 0_usize);
     let (mut down, mut leaving) = (BTreeSet::new(), BTreeMap::new());
+    let mut places = Places::default();
     let note_node = |node: Value| {
         let name = node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
         nodes += 1;
+        places.add(&name, &node);
         if planned.leaving.contains(&name) {
             let host_name = node["metadata"]["labels"]["kubernetes.io/hostname"].as_str().unwrap_or(&name);
             leaving.extend([host_name, name.as_str()].map(|alias| (alias.to_owned(), name.clone())));
@@ -90,7 +102,7 @@ pub async fn foresee(client: &Client, planned: &PlannedDrains) -> Result<DrainFo
     };
     client.for_each(&ObjectPath::collection("v1", "Node", "")?, note_node).await?;
     if !planned.drained.is_empty() {
-        forecast.findings = of_pods(client, planned, &down).await?;
+        forecast.findings = of_pods(client, planned, &down, &places).await?;
     }
     // The only node keeps the Pods that cannot be evicted. If it leaves, another has joined before its drain.
     if nodes == 1 && leaving.is_empty() {
@@ -115,11 +127,13 @@ async fn of_pods(
     client: &Client,
     planned: &PlannedDrains,
     down: &BTreeSet<String>,
+    places: &Places,
 ) -> Result<Vec<DrainFinding>, ApiError> {
     let mut budgets = Budgets::default();
     let path = ObjectPath::collection("policy/v1", "PodDisruptionBudget", "")?;
     client.scan(&path, None, |budget| budgets.add(&budget)).await?;
     let (mut findings, mut guarded) = (Vec::new(), Vec::new());
+    let mut stranded: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let note_pod = |pod: Value| {
         let (node, summary) = (pod["spec"]["nodeName"].as_str(), budgets.count(&pod));
         let (fate, is_elsewhere) =
@@ -128,11 +142,19 @@ async fn of_pods(
             return;
         }
         findings.extend(losses_of(&pod).iter().filter_map(|loss| of_loss(&pod, node, loss, planned.losses)));
+        if let Some(node) = node.filter(|_| is_ready(&pod) && !is_over(&pod)) {
+            let place = places.of(&pod, node, planned);
+            if place != Place::Open {
+                stranded.entry(node.to_owned()).or_default().push(name_of(&pod));
+                summary.iter().for_each(|summary| budgets.strand(summary, node, place));
+            }
+        }
         guarded.extend(node.zip(summary).map(|(node, summary)| (node.to_owned(), name_of(&pod), summary)));
     };
     client.scan(&ObjectPath::collection("v1", "Pod", "")?, None, note_pod).await?;
+    findings.extend(stranded.into_iter().filter_map(|(node, pods)| of_stranded(node, &pods)));
     for (node, pod, summary) in guarded {
-        let Some((concern, is_lasting)) = budgets.obstacle(&summary) else { continue };
+        let Some((concern, is_lasting)) = budgets.obstacle(&summary, &node) else { continue };
         // The drain of a node that is down waits for no Pod that is not ready.
         if down.contains(&node) && !summary.is_ready {
             continue;
@@ -151,11 +173,28 @@ async fn of_pods(
                     names.join(", ")
                 )
             }
-            Concern::LocalVolume | Concern::Unmanaged | Concern::EmptyDir => continue,
+            Concern::BudgetWithoutPlace { name, .. } => {
+                format!(
+                    "Pod {pod} has the PodDisruptionBudget {name}, which requires Pods that no other node can take"
+                )
+            }
+            Concern::NoOtherNode | Concern::LocalVolume | Concern::Unmanaged | Concern::EmptyDir => continue,
         };
         findings.push(DrainFinding { effect, concern, node: Some(node), message });
     }
     Ok(findings)
+}
+
+fn of_stranded(node: String, pods: &[String]) -> Option<DrainFinding> {
+    let (first, others) = pods.split_first()?;
+    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let message = format!("no other node can take Pod {first}{more}");
+    Some(DrainFinding {
+        effect: DrainEffect::Interrupts,
+        concern: Concern::NoOtherNode,
+        node: Some(node),
+        message,
+    })
 }
 
 fn of_loss(pod: &Value, node: Option<&str>, loss: &Loss, losses: Losses) -> Option<DrainFinding> {
@@ -193,7 +232,7 @@ fn of_volume(volume: &Value, leaving: &BTreeMap<String, String>) -> Option<Drain
 mod tests {
     use serde_json::json;
 
-    use super::DrainEffect::{Blocks, Loses, MayBlock, Stays};
+    use super::DrainEffect::{Blocks, Interrupts, Loses, MayBlock, Stays};
     use super::*;
     use crate::testbed::Testbed;
     use crate::testbed::api::Api;
@@ -228,7 +267,11 @@ mod tests {
 
     /// Foresees the drain of `w0`, the first of the nodes with these states.
     fn effects(nodes: &[&str], pods: &[&Value], budgets: &[Value], losses: Losses) -> Vec<DrainEffect> {
-        let node = |(number, status): (usize, &&str)| json!({ "metadata": { "name": format!("w{number}") }, "status": ready(status) });
+        let node = |(number, status): (usize, &&str)| {
+            let node = json!({ "metadata": { "name": format!("w{number}") }, "status": ready(status) });
+            let taints = json!([{ "key": "k", "effect": "NoSchedule" }]);
+            if *status == "Tainted" { with(node, "spec", "taints", taints) } else { node }
+        };
         let nodes = Vec::from_iter(nodes.iter().enumerate().map(node));
         let lists =
             [("/nodes", json!(nodes)), ("/pods", json!(pods)), ("/poddisruptionbudgets", json!(budgets))];
@@ -255,7 +298,7 @@ mod tests {
         assert_eq!(effects(TWO_NODES, &[&with_data("")], &[], data), [Blocks, Loses]);
         assert_eq!(
             effects(&["True"], &[&with_data("")], &[budget("b", 1, 1, 0)], data),
-            [Loses, Stays, Stays]
+            [Loses, Stays, Stays, Interrupts]
         );
     }
 
@@ -280,5 +323,18 @@ mod tests {
             []
         );
         assert_eq!(effects(&["Unknown", "True"], &[&unready], &[never()], Losses::default()), []);
+    }
+
+    #[test]
+    fn a_budget_blocks_if_its_pods_have_nowhere_to_go() {
+        let web = pod("ReplicaSet");
+        let of =
+            |other, pods: &[&Value], budget| effects(&["True", other], pods, &[budget], Losses::default());
+        assert_eq!(of("True", &[&web, &web], budget("b", 2, 1, 1)), []);
+        assert_eq!(of("Tainted", &[&web, &web], budget("b", 2, 1, 1)), [Blocks, Blocks, Interrupts]);
+        assert_eq!(of("Unknown", &[&web, &web], budget("b", 2, 1, 1)), [MayBlock, MayBlock, Interrupts]);
+        assert_eq!(of("Tainted", &[&web, &web], budget("b", 2, 0, 2)), [Interrupts]);
+        assert_eq!(of("Tainted", &[&web], budget("b", 2, 1, 1)), [Interrupts]);
+        assert_eq!(of("Tainted", &[&web], budget("b", 2, 1, 0)), [MayBlock, Interrupts]);
     }
 }

@@ -13,6 +13,7 @@ mod fate;
 pub mod forecast;
 pub mod leftovers;
 mod local_volumes;
+mod places;
 mod readiness;
 
 use std::collections::BTreeMap;
