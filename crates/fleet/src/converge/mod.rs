@@ -123,6 +123,7 @@ impl<O: Operator> Convergence<'_, O> {
         fleet.foresee_drains(self.context.host, &mut shown)?;
         shown.require_way_back(fleet.file)?;
         let story = self.operator.show(fleet.file, &shown, agreement.scope.traits().purpose);
+        shown.drains.require_unblocked(&fleet.file.drain)?;
         let holder = self.operator.holder();
         if shown.steps.is_empty() {
             self.catch_up(&fleet, &seen, &shown, agreement.scope, &holder)?;

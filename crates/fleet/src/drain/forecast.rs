@@ -30,8 +30,15 @@ pub struct DrainOutlook {
     pub unknown: Option<String>,
 }
 
+impl DrainOutlook {
+    /// Fails if a drain cannot succeed. Call it after the plan is shown, and before any question or change.
+    pub fn require_unblocked(&self, settings: &DrainSettings) -> Result<(), FleetError> {
+        refuse_blocked(settings, &self.forecast.findings)
+    }
+}
+
 impl Fleet<'_> {
-    /// Adds the outlook of its drains to a plan, and fails if one of them cannot succeed. `here` is this machine.
+    /// Adds the outlook of its drains to a plan. `here` is this machine.
     pub fn foresee_drains(&self, here: &dyn Observe, plan: &mut Plan) -> Result<(), FleetError> {
         let (settings, planned) = (&self.file.drain, self.planned_drains(plan));
         if planned.drained.is_empty() && planned.leaving.is_empty() {
@@ -49,7 +56,7 @@ impl Fleet<'_> {
             Err(error) => plan.drains.unknown = Some(Diagnostic::of(&error).one_line()),
         }
         doubt_removals(plan);
-        refuse_blocked(settings, &plan.drains.forecast.findings)
+        Ok(())
     }
 
     fn planned_drains(&self, plan: &Plan) -> PlannedDrains {

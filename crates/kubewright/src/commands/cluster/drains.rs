@@ -7,8 +7,9 @@ use kubeadm::actions::node::drain::forecast::{Concern, DrainEffect, DrainFinding
 use crate::render::document::Document;
 use crate::render::table;
 
-/// The notes for findings. A plan with one that is certain to block is refused, and never shown.
-const NOTES: [(DrainEffect, &str); 4] = [
+/// The notes for findings.
+const NOTES: [(DrainEffect, &str); 5] = [
+    (DrainEffect::Blocks, "these Pods block a drain, so this plan cannot run"),
     (DrainEffect::Loses, "this data and these Pods are lost"),
     (
         DrainEffect::MayBlock,
@@ -114,5 +115,16 @@ mod tests {
         assert_eq!(text(&outlook).matches("  w1  v\n").count(), MAX_SHOWN_FINDINGS + 1);
         let saved = json!({ "steps": [], "hosts": [], "drains": document(&outlook).to_value() });
         assert_eq!(serde_json::from_value::<Plan>(saved).unwrap(), Plan::default());
+    }
+
+    #[test]
+    fn a_plan_that_is_refused_shows_why() {
+        let mut outlook = DrainOutlook::default();
+        let (effect, node) = (DrainEffect::Blocks, Some("w1".into()));
+        outlook.forecast.findings =
+            vec![DrainFinding { effect, concern: Concern::EmptyDir, node, message: "m".into() }];
+        assert!(text(&outlook).ends_with("cannot run\n  w1  m\n"));
+        assert_eq!(document(&outlook).to_value()["findings"][0]["effect"], "blocks");
+        assert!(outlook.require_unblocked(&fleet::file::ClusterFile::default().drain).is_err());
     }
 }

@@ -53,6 +53,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
             render::print(&left_out::note(&work.plan.left_out));
         }
     }
+    let refused = |error| Failure { came_to: json!({ "hosts": work.prospects }), ..failed(error) };
+    work.plan.drains.require_unblocked(&file.drain).map_err(refused)?;
     if flags.bool(names::DRY_RUN) {
         let report = json!({ "result": "dry-run", "changed": false, "hosts": work.prospects });
         return end(command, report, &work.plan.left_out);

@@ -33,6 +33,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (stage, plan) = convergence(command, &path, None).first_plan(&file)?;
     let rendered = format.render(&[document(&plan)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&stage, &plan)));
+    plan.drains.require_unblocked(&stage.drain)?;
     left_out::require_none(&plan.left_out)
 }
 

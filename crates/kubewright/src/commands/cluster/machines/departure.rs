@@ -1,12 +1,12 @@
 //! Removes machines from their cluster and deletes them.
 
-use fleet::FleetError;
 use fleet::converge::Scope;
 use fleet::file::{ClusterFile, HostSpec, Hosts, MachineProvider, Role, State};
 use fleet::plan::{Action, Plan, Step, member};
 use fleet::provider::Machine;
 use fleet::record::{FileRecord, by_hand};
 use host::Code;
+use kubeadm::actions::node::drain::forecast::DrainEffect;
 use serde_json::json;
 
 use super::listed::Listed;
@@ -95,11 +95,9 @@ fn show_losses(command: &Command<'_>, file: &ClusterFile, leaving: &[String]) ->
         member: member(file, &arrival.hosts).map(|host| host.name.clone()),
         ..Plan::default()
     };
-    // A machine that cannot be reached leaves without a drain, so only the whole plan can refuse.
-    match arrival.fleet.foresee_drains(command.context.host, &mut plan) {
-        Ok(()) | Err(FleetError::DrainBlocked { .. }) => {}
-        Err(error) => return Err(error.into()),
-    }
+    arrival.fleet.foresee_drains(command.context.host, &mut plan)?;
+    // A machine that cannot be reached leaves without a drain, so only the whole plan knows what blocks.
+    plan.drains.forecast.findings.retain(|finding| finding.effect != DrainEffect::Blocks);
     let notes = drains::text(&plan.drains);
     if !notes.is_empty() {
         command.context.say(notes.trim_start());
