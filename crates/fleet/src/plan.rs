@@ -249,6 +249,8 @@ impl Plan {
         for step in &self.steps {
             all.entry(step.host.as_str()).or_default().1.push(step);
         }
+        // A saved plan of another release may order the actions differently.
+        all.values_mut().for_each(|(_, steps)| steps.sort_by_key(|step| step.action));
         all
     }
 }

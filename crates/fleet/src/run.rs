@@ -116,6 +116,7 @@ impl Fleet<'_> {
         run.each(Action::LoadImages, PARALLEL_STEPS);
         run.each(Action::DownloadUpgrade, PARALLEL_STEPS);
         run.each(Action::CheckRuntime, PARALLEL_STEPS);
+        run.each(Action::Uncordon, PARALLEL_STEPS);
         run.drained(Action::UpgradeRuntime);
         run.each(Action::UpgradeCluster, 1);
         run.drained(Action::UpgradeNode);
@@ -149,7 +150,6 @@ impl Fleet<'_> {
         let (control_planes, workers) = run.by_role(Action::Reset);
         run.all(&workers, PARALLEL_STEPS);
         run.all(&control_planes, 1);
-        run.each(Action::Uncordon, PARALLEL_STEPS);
         run.each(Action::Mark, PARALLEL_STEPS);
         run.each(Action::RenewCertificates, PARALLEL_STEPS);
         run.each(Action::LeaveCertificates, PARALLEL_STEPS);

@@ -62,6 +62,8 @@ pub enum Action {
     DownloadUpgrade,
     /// Checks that the node can change to the containerd of the file.
     CheckRuntime,
+    /// Uncordons a node that an interrupted run left cordoned. The drains of other nodes may need it.
+    Uncordon,
     /// Drains the node, and upgrades its containerd.
     UpgradeRuntime,
     /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the file.
@@ -140,8 +142,6 @@ pub enum Action {
     Forget,
     /// Resets the host as part of deleting the whole cluster.
     Reset,
-    /// Uncordons a node that an interrupted run left cordoned.
-    Uncordon,
     /// Sets the labels and taints from the file.
     Mark,
     /// Installs the timers that renew the node's certificates.

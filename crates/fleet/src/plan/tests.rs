@@ -549,3 +549,15 @@ fn a_node_is_replaced_if_another_machine_joins_with_its_name() {
     };
     assert_eq!([replaced("former"), replaced("w1")], [1, 0]);
 }
+
+#[test]
+fn a_node_is_uncordoned_before_any_drain_and_a_saved_plan_may_say_otherwise() {
+    assert!(Action::Uncordon < Action::UpgradeRuntime && Action::Uncordon < Action::UpgradeNode);
+    let of = |actions: [Action; 2]| Plan {
+        steps: actions.map(|action| Step::new("w1", action)).into(),
+        hosts: vec![Basis::of("w1", &prepared("w1"))],
+        ..Plan::default()
+    };
+    let saved = of([Action::ConfigureNode, Action::Uncordon]);
+    assert!(of([Action::Uncordon, Action::ConfigureNode]).changed_since(&saved).is_empty());
+}
