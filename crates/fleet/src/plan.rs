@@ -4,7 +4,6 @@ mod backup_key;
 mod backups;
 mod changes;
 mod features;
-mod lost_members;
 mod manifests;
 mod overwritten;
 mod remnant;
@@ -367,7 +366,6 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let is_of_worker = |step: &Step| host_of(step).is_some_and(|host| host.role == Role::Worker);
     steps.sort_by_key(|step| (step.action, step.action.is_rolling() && is_of_worker(step)));
     runtime::begin_with_worker(&mut steps, is_of_worker);
-    lost_members::remove_before_joins(&mut steps, is_of_worker);
     let gone: BTreeSet<String> =
         steps.iter().filter(|step| step.action == Action::Forget).map(|step| step.host.clone()).collect();
     let is_forgotten = |node: &&KnownNode| gone.contains(&node.name);

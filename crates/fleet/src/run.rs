@@ -134,8 +134,7 @@ impl Fleet<'_> {
         run.switch_endpoint();
         run.each(Action::Init, 1);
         run.each(Action::Encrypt, 1);
-        let [lost_members, other_lost_nodes] = run.order.plan.lost_nodes();
-        run.all(&lost_members, 1);
+        run.each(Action::Forget, 1);
         // Each node becomes an etcd member before the next one starts to join.
         run.each(Action::JoinControlPlane, 1);
         run.join_workers();
@@ -145,7 +144,6 @@ impl Fleet<'_> {
         run.each(Action::SizeAddons, 1);
         run.each(Action::Remove, 1);
         run.each(Action::FinishRemoval, 1);
-        run.all(&other_lost_nodes, 1);
         // Reset control-plane nodes one at a time, so that their members leave etcd cleanly for as long as possible.
         let (control_planes, workers) = run.by_role(Action::Reset);
         run.all(&workers, PARALLEL_STEPS);

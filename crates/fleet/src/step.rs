@@ -122,6 +122,9 @@ pub enum Action {
     ForgetLost,
     /// Changes how resources are encrypted, on all control-plane nodes.
     Encrypt,
+    /// Removes the node from the cluster only, because its machine is gone or has left in another way. It precedes the joins: etcd
+    /// refuses a new member while another is down, and Calico a node with the address of another.
+    Forget,
     /// Joins the host as a control-plane node.
     JoinControlPlane,
     /// Joins the host as a worker node.
@@ -138,8 +141,6 @@ pub enum Action {
     Remove,
     /// Finishes a removal that was interrupted after the reset had begun.
     FinishRemoval,
-    /// Removes the node from the cluster only, because its machine is gone or has left in another way.
-    Forget,
     /// Resets the host as part of deleting the whole cluster.
     Reset,
     /// Sets the labels and taints from the file.

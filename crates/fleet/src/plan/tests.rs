@@ -561,3 +561,12 @@ fn a_node_is_uncordoned_before_any_drain_and_a_saved_plan_may_say_otherwise() {
     let saved = of([Action::ConfigureNode, Action::Uncordon]);
     assert!(of([Action::Uncordon, Action::ConfigureNode]).changed_since(&saved).is_empty());
 }
+
+#[test]
+fn a_lost_node_is_removed_before_others_join() {
+    check_with(
+        vec![KnownNode { name: "old".into(), ..KnownNode::default() }],
+        vec![member("cp1", true), prepared("cp2"), prepared("w1")],
+        Ok(&[("old", Action::Forget), ("cp2", Action::JoinControlPlane), ("w1", Action::Join)]),
+    );
+}
