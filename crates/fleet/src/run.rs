@@ -20,7 +20,6 @@ use crate::FleetError;
 use crate::apply::Site;
 use crate::batches::Batches;
 use crate::connection::Connection;
-use crate::drain::DrainQueue;
 use crate::file::{HostSpec, Role};
 use crate::function_check::FormerFunction;
 use crate::hosts::Fleet;
@@ -91,7 +90,6 @@ struct Run<'a> {
     stand_in: Mutex<Option<String>>,
     /// What worked on the nodes before the run.
     former_function: FormerFunction,
-    drain_queue: DrainQueue,
 }
 
 impl Fleet<'_> {
@@ -105,7 +103,6 @@ impl Fleet<'_> {
             outcome: Mutex::default(),
             facts: OnceLock::new(),
             stand_in: Mutex::default(),
-            drain_queue: DrainQueue::default(),
             former_function: function::observe_before(self, order),
         };
         run.check_earlier_changes();

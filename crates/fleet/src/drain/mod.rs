@@ -4,8 +4,6 @@ mod forecast;
 mod removal;
 mod wait_for;
 
-use std::sync::{Mutex, PoisonError};
-
 use lifecycle::node::requests::UncordonNode;
 
 pub use forecast::{DrainOutlook, MAX_SHOWN_FINDINGS};
@@ -15,36 +13,14 @@ use crate::apply::Site;
 use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection};
 use crate::hosts::Fleet;
 
-/// With `drain.waitFor`, lets one node at a time wait and drain, so that the command sees what the previous drain has done.
-#[derive(Debug, Default)]
-pub(crate) struct DrainQueue {
-    has_timed_out: Mutex<bool>,
-}
-
 impl Fleet<'_> {
     /// Drains a node as soon as `drain.waitFor` allows it.
-    pub(crate) fn drain(
-        &self,
-        site: Site<'_>,
-        member: &Connection,
-        queue: &DrainQueue,
-        has_run_stopped: &dyn Fn() -> bool,
-    ) -> Result<(), FleetError> {
-        if self.file.drain.wait_for.words.is_empty() {
-            return self.drain_now(site, member);
+    pub(crate) fn drain(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
+        if !self.file.drain.wait_for.words.is_empty() {
+            wait_for::wait(&self.file.drain, site, member)?;
+            // The wait may have taken long enough to lose the locks.
+            site.connection.confirm_with(Some(member))?;
         }
-        let mut has_timed_out = queue.has_timed_out.lock().unwrap_or_else(PoisonError::into_inner);
-        if !*has_timed_out {
-            let waited = wait_for::wait(&self.file.drain, site, member, has_run_stopped);
-            *has_timed_out = matches!(waited, Err(FleetError::WaitTimedOut { .. }));
-            waited?;
-        }
-        if *has_timed_out || has_run_stopped() {
-            let (host, reason) = (site.host.name.clone(), "the run has stopped".into());
-            return Err(FleetError::Undrained { host, reason, help: None });
-        }
-        // The wait may have taken long enough to lose the locks.
-        site.connection.confirm_with(Some(member))?;
         self.drain_now(site, member)
     }
 

@@ -39,16 +39,11 @@ pub(super) fn require_program(here: &dyn Observe, command: &WaitCommand) -> Resu
     })
 }
 
-/// Waits until the command succeeds, the node is out of service anyway, or `has_run_stopped`.
-pub(super) fn wait(
-    settings: &DrainSettings,
-    site: Site<'_>,
-    member: &Connection,
-    has_run_stopped: &dyn Fn() -> bool,
-) -> Result<(), FleetError> {
+/// Waits until the command succeeds, or the node is out of service anyway.
+pub(super) fn wait(settings: &DrainSettings, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
     let (node, timeout, begin) = (&site.host.name, settings.timeout_or_default(), Instant::now());
     let left = || timeout.saturating_sub(begin.elapsed());
-    while !has_run_stopped() {
+    loop {
         // Storage that lacks this node may never recover before the node does.
         let service = member.query(&ObserveNodeService { node: node.clone() });
         if service.is_ok_and(|service| service.is_down || service.is_cordoned_by_us) {

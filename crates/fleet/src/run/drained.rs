@@ -13,7 +13,7 @@ use super::{HostEvent, Run};
 use crate::FleetError;
 use crate::apply::Site;
 use crate::connection::Connection;
-use crate::file::{HostSpec, Role};
+use crate::file::{ClusterFile, HostSpec, Role};
 use crate::plan::{Action, Step};
 use crate::rolling::spread;
 
@@ -30,8 +30,7 @@ impl<'a> Run<'a> {
         // Nodes that are already down count against `maxUnavailable`, except the workers that these steps repair.
         let is_mended = |name: &&String| workers.iter().any(|step| step.host == **name);
         let down = self.order.plan.down.iter().filter(|name| !is_mended(name)).count();
-        let allowed = self.fleet.file.options.max_unavailable.map_or(1, usize::from);
-        self.roll(workers, allowed.saturating_sub(down).max(1));
+        self.roll(workers, workers_at_once(self.fleet.file, down));
     }
 
     /// Upgrades the nodes, and at the end retries those that could not be drained.
@@ -83,7 +82,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn drain(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
-        self.fleet.drain(site, member, &self.drain_queue, &|| self.outcome().is_cut_short)
+        self.fleet.drain(site, member)
     }
 
     fn upgrade(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
@@ -132,5 +131,27 @@ impl<'a> Run<'a> {
         fleet.reserve(&other.name, self.order.holder)?;
         *self.stand_in.lock().unwrap_or_else(PoisonError::into_inner) = Some(other.name.clone());
         work()
+    }
+}
+
+/// How many workers are taken out of service together, beside those that are `down`.
+fn workers_at_once(file: &ClusterFile, down: usize) -> usize {
+    // Storage may look healthy after a drain, until the node reboots. So its command is only asked when the previous node is back.
+    let allowed = file.options.max_unavailable.filter(|_| file.drain.wait_for.words.is_empty());
+    allowed.map_or(1, usize::from).saturating_sub(down).max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_that_wait_for_storage_go_one_at_a_time() {
+        let head = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: v1.37.0\nhosts: [{name: cp1, role: control-plane}]";
+        let text = format!("{head}\noptions: {{maxUnavailable: 3}}\n");
+        let mut file = ClusterFile::parse(std::path::Path::new("c"), &text).unwrap();
+        assert_eq!([0, 1, 5].map(|down| workers_at_once(&file, down)), [3, 2, 1]);
+        file.drain.wait_for.words.push("true".into());
+        assert_eq!(workers_at_once(&file, 0), 1);
     }
 }
