@@ -114,6 +114,8 @@ pub enum FleetError {
         timeout: GoDuration,
         /// The end of the command's last output.
         reason: String,
+        /// The workers that are not ready, for which the command may have waited.
+        down: Vec<String>,
     },
     /// The run has finished, but some hosts do not match the cluster file.
     #[error("{} of {all} hosts are not what the file says: {}", hosts.len(), hosts.join(", "))]
@@ -319,6 +321,12 @@ impl Explain for FleetError {
                 "correct the KubeProxyConfiguration in the file, and run the command again".into()
             }
             Self::DrainBlocked { help, .. } => help.clone(),
+            Self::WaitTimedOut { down, .. } if !down.is_empty() => format!(
+                "the command may wait for nodes that are down ({}); start or repair them, or raise drain.timeout, and run the command \
+                 again; a patch restarts a dead kubelet without this wait: kubewright cluster patch FILE --hosts {}",
+                down.join(", "),
+                down.join(",")
+            ),
             Self::WaitTimedOut { .. } => {
                 "fix the cause or raise drain.timeout, and run the command again: it does what is left".into()
             }

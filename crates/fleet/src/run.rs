@@ -139,8 +139,7 @@ impl Fleet<'_> {
         run.each(Action::ApplyManifests, 1);
         run.each(Action::RemoveManifests, 1);
         run.each(Action::SizeAddons, 1);
-        run.each(Action::Remove, 1);
-        run.each(Action::FinishRemoval, 1);
+        run.all(&run.order.plan.removals(), 1);
         // Reset control-plane nodes one at a time, so that their members leave etcd cleanly for as long as possible.
         let (control_planes, workers) = run.by_role(Action::Reset);
         run.all(&workers, PARALLEL_STEPS);

@@ -14,10 +14,15 @@ use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection};
 use crate::hosts::Fleet;
 
 impl Fleet<'_> {
-    /// Drains a node as soon as `drain.waitFor` allows it.
-    pub(crate) fn drain(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
+    /// Drains a node as soon as `drain.waitFor` allows it. A timeout names the workers that are `down`.
+    pub(crate) fn drain(
+        &self,
+        site: Site<'_>,
+        member: &Connection,
+        down: Vec<String>,
+    ) -> Result<(), FleetError> {
         if !self.file.drain.wait_for.words.is_empty() {
-            wait_for::wait(&self.file.drain, site, member)?;
+            wait_for::wait(&self.file.drain, site, member, down)?;
             // The wait may have taken long enough to lose the locks.
             site.connection.confirm_with(Some(member))?;
         }

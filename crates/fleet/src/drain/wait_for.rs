@@ -40,7 +40,12 @@ pub(super) fn require_program(here: &dyn Observe, command: &WaitCommand) -> Resu
 }
 
 /// Waits until the command succeeds, or the node is out of service anyway.
-pub(super) fn wait(settings: &DrainSettings, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
+pub(super) fn wait(
+    settings: &DrainSettings,
+    site: Site<'_>,
+    member: &Connection,
+    down: Vec<String>,
+) -> Result<(), FleetError> {
     let (node, timeout, begin) = (&site.host.name, settings.timeout_or_default(), Instant::now());
     let left = || timeout.saturating_sub(begin.elapsed());
     loop {
@@ -59,6 +64,7 @@ pub(super) fn wait(settings: &DrainSettings, site: Site<'_>, member: &Connection
                 host: node.clone(),
                 timeout: GoDuration::from(timeout),
                 reason,
+                down,
             });
         }
         (site.event)(

@@ -570,3 +570,11 @@ fn a_lost_node_is_removed_before_others_join() {
         Ok(&[("old", Action::Forget), ("cp2", Action::JoinControlPlane), ("w1", Action::Join)]),
     );
 }
+
+#[test]
+fn nodes_that_are_out_of_service_are_removed_first() {
+    let steps = ["w1", "w2", "w3"].map(|host| Step::new(host, Action::Remove)).into();
+    let mut plan = Plan { steps, down: ["w3".to_owned()].into(), ..Plan::default() };
+    plan.drains.forecast.begun.insert("w2".into());
+    assert_eq!(Vec::from_iter(plan.removals().iter().map(|step| step.host.as_str())), ["w3", "w2", "w1"]);
+}

@@ -26,10 +26,15 @@ impl<'a> Run<'a> {
         if action.is_trial() && !workers.is_empty() {
             self.roll(vec![workers.remove(0)], 1);
         }
-        self.roll(control_planes, 1);
         // Nodes that are already down count against `maxUnavailable`, except the workers that these steps repair.
         let is_mended = |name: &&String| workers.iter().any(|step| step.host == **name);
         let down = self.order.plan.down.iter().filter(|name| !is_mended(name)).count();
+        // A patch changes no version, and the drains of control-plane nodes may wait for these workers.
+        let (urgent, workers): (Vec<&Step>, Vec<&Step>) = workers
+            .into_iter()
+            .partition(|step| action == Action::Maintain && self.order.plan.is_out_of_service(step));
+        self.roll(urgent, 1);
+        self.roll(control_planes, 1);
         self.roll(workers, workers_at_once(self.fleet.file, down));
     }
 
@@ -82,7 +87,13 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn drain(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
-        self.fleet.drain(site, member)
+        let is_unmended = |name: &String| {
+            let takes_out = |action: Action| action.drains() || action == Action::Maintain;
+            !self.outcome().done.iter().any(|step| step.host == *name && takes_out(step.action))
+        };
+        let workers = self.fleet.file.present(Role::Worker).map(|host| &host.name);
+        let down = workers.filter(|name| self.order.plan.down.contains(*name) && is_unmended(name));
+        self.fleet.drain(site, member, down.cloned().collect())
     }
 
     fn upgrade(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
