@@ -54,7 +54,7 @@ pub struct DrainRequest {
 pub async fn drain_node(context: Context<'_>, request: &DrainRequest) -> Result<(), NodeError> {
     let client = administrator(context, request.kubeconfig.as_deref()).await?;
     let DrainRequest { node, losses, limit, is_temporary, .. } = request;
-    let reason = is_temporary.then_some("drain");
+    let reason = is_temporary.then_some(drain::TEMPORARY);
     let drain = Drain { node: node.clone(), reason, losses: *losses, limit: *limit };
     let done = drain::perform(context, &client, &drain).await;
     done.map_err(|source| NodeError::Change { step: "drain".into(), source })

@@ -41,6 +41,9 @@ const API_TIMEOUT: Duration = Duration::from_secs(30);
 /// A drain leaves no Pod behind before this time has passed, because a kubelet that has just started needs it to report.
 const KUBELET_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The reason of a drain that the `cluster` commands run. If it fails, they uncordon the node.
+pub const TEMPORARY: &str = "drain";
+
 /// The options of a drain.
 #[derive(Clone, Debug)]
 pub struct Drain {
@@ -186,10 +189,14 @@ fn stuck(wanted: &Drain, left: &[RemainingPod]) -> ChangeError {
             wanted.node,
             lines.join("; ")
         ),
-        help: format!(
-            "find out what blocks them, and run the command again; to give up: kubectl uncordon {}",
-            wanted.node
-        ),
+        help: if wanted.reason == Some(TEMPORARY) {
+            "find out what blocks them, and run the command again; if they only need more time, set a longer --timeout".into()
+        } else {
+            format!(
+                "find out what blocks them, and run the command again; to give up: kubectl uncordon {}",
+                wanted.node
+            )
+        },
     }
 }
 

@@ -128,3 +128,13 @@ fn the_only_node_keeps_the_pods_that_cannot_be_evicted_if_it_returns() {
     assert_eq!(with_data.drain(None), None);
     assert_eq!(only.drain(Some("patch")), None);
 }
+
+#[test]
+fn nobody_is_advised_to_uncordon_what_the_cluster_command_uncordons() {
+    let advice = |reason| {
+        let wanted = Drain { node: "w1".into(), reason, losses: Losses::default(), limit: Duration::ZERO };
+        let ChangeError::Refused { help, .. } = stuck(&wanted, &[]) else { panic!() };
+        (help.contains("--timeout"), help.contains("uncordon"))
+    };
+    assert_eq!([advice(Some(TEMPORARY)), advice(None)], [(true, false), (false, true)]);
+}
