@@ -171,7 +171,7 @@ fn one_run_replaces_a_dead_worker() {
         world.edit("name: w1,", "name: w1, state: absent,");
         world.file.push_str(&format!("- {{name: w2, ssh: {{address: {address}}}}}\n"));
         let log = world.apply(&Script::default());
-        assert_eq!(log.reports, [steps(&[("w2", Prepare), ("w2", Join), ("w1", Forget)])], "{log:?}");
+        assert_eq!(log.reports, [steps(&[("w2", Prepare), ("w1", Forget), ("w2", Join)])], "{log:?}");
         assert_eq!(log.calls.get("w1").map_or(0, Vec::len), connections);
     }
 }
