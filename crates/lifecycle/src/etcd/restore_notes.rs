@@ -96,6 +96,10 @@ pub struct RestoreNotes {
     pub damage: Option<String>,
 }
 
+/// What the question of a restore says on the hosts of a twin, unless it is a practice run.
+pub const TWIN_WORKLOADS_START: &str = "This is no practice run: all workloads start, even if an earlier one has held them. They have \
+    the original's Secrets, and can act on its databases, DNS zones and volumes.";
+
 impl RestoreNotes {
     /// Reads the notes of this host.
     pub fn observe(context: Context<'_>) -> Self {

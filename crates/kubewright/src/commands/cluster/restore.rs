@@ -77,7 +77,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     if !plan.steps.is_empty() {
         story.planned(&everyone, &plan);
     }
-    confirm(command, &texts::consequences(&file, fetched.as_ref(), &course, (&gone, &wish)))?;
+    confirm(command, &texts::consequences(&file, fetched.as_ref(), (&remains, &course), (&gone, &wish)))?;
     let supplies = download_missing(command.context.host, &file, &state, &plan, named, |wanted| {
         download(command, wanted)
     })?;

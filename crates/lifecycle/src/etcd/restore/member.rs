@@ -21,6 +21,7 @@ use super::{
     rebuild, warn_of_events,
 };
 use crate::encryption::restore::Loan;
+use crate::etcd::restore_notes::{RestoreNotes, TWIN_WORKLOADS_START};
 use crate::etcd::returned::look_again;
 
 /// `api_server` is `None` on a host of an external etcd.
@@ -44,10 +45,7 @@ pub(super) async fn restore(
     refuse_running_services(context, &site, &contents.client_urls).await?;
     let loan = check_keys(context, api_server.as_ref(), source, request.keys.as_ref()).await?;
     let (revision, has_other_members) = (contents.revision, has_other_members(context, &site, &contents));
-    let consequence = format!(
-        "All changes that the cluster made after revision {revision} will be lost. The current etcd data of \
-         this node is moved aside, not deleted."
-    );
+    let consequence = consequence(revision, &RestoreNotes::observe(context));
     warn_of_events(context).await;
     let question = Question { word: Some("restore"), ..Question::new(&consequence) };
     confirm(context, &question, request.is_confirmed, request.answers)?;
@@ -77,6 +75,15 @@ pub(super) async fn restore(
     let former =
         rebuild(context, &run.permit, &site, (source, revision), ControlPlane::Here, made, last_word).await?;
     Ok(Restored { revision, former, client_url: site.client_url, has_other_members, next: None })
+}
+
+/// What the user agrees to.
+fn consequence(revision: u64, notes: &RestoreNotes) -> String {
+    let loss = format!(
+        "All changes that the cluster made after revision {revision} will be lost. The current etcd data of \
+         this node is moved aside, not deleted."
+    );
+    if notes.twin_of.is_some() { format!("{loss}\n{TWIN_WORKLOADS_START}") } else { loss }
 }
 
 /// The checks of [`restore`], without those of the quorum and of the other members.
@@ -227,6 +234,13 @@ mod tests {
     use kubeadm::testbed::etcd_members::{answering, cluster, silent};
 
     use super::*;
+
+    #[test]
+    fn only_the_question_on_a_twin_says_that_the_workloads_start() {
+        let twin = RestoreNotes { twin_of: Some("s3://backups/prod".into()), ..RestoreNotes::default() };
+        assert!(consequence(7, &twin).ends_with(TWIN_WORKLOADS_START));
+        assert!(!consequence(7, &RestoreNotes::default()).contains("workloads"));
+    }
 
     #[test]
     fn a_cluster_that_works_is_left_alone() {

@@ -17,7 +17,7 @@ use crate::render::{human_duration, table, tasks};
 pub(super) fn consequences(
     file: &ClusterFile,
     fetched: Option<&Fetched<'_>>,
-    course: &Course,
+    (remains, course): (&Remains, &Course),
     (gone, wish): (&[String], &RestoreWish),
 ) -> String {
     let mut lines = match (&course.resumed, &course.data, fetched) {
@@ -54,7 +54,7 @@ pub(super) fn consequences(
              the original is gone for good, add --take-over."
         ),
     }));
-    lines.extend(practice::consequences(course, wish));
+    lines.extend(practice::consequences(remains, course, wish).map(String::from));
     if !gone.is_empty() {
         lines.push(format!(
             "Gone, and removed from the cluster: {}. A majority of former etcd members must never come back together.",
