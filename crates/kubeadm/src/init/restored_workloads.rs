@@ -85,12 +85,15 @@ impl Init<'_> {
         let deadline = Deadline::after(timeouts.control_plane_component_health_check);
         let listed = Poll::shared().retry(deadline, async || network::namespaces(&client).await);
         let (listed, ()) = tokio::join!(listed, alarm::end_inherited(context));
-        let mut exempt = listed.map_err(|source| ChangeError::Api {
+        let mut plugin = listed.map_err(|source| ChangeError::Api {
             context: "the restored API server does not respond".into(),
             source,
         })?;
-        exempt.insert(KUBE_SYSTEM.into());
-        let hold = WorkloadHold { exempt_namespaces: exempt.into_iter().collect() };
+        plugin.own.insert(KUBE_SYSTEM.into());
+        let hold = WorkloadHold {
+            exempt_namespaces: plugin.own.into_iter().collect(),
+            exempt_prefixes: plugin.prefixes_in_default.into_iter().collect(),
+        };
         workload_hold::place(context, &client, &hold, timeouts.kubernetes_api_call).await
     }
 

@@ -11,11 +11,18 @@ pub(crate) const POLICY_BINDING: &str = "ValidatingAdmissionPolicyBinding";
 pub(crate) const BINDINGS: [(&str, &str); 2] =
     [(RBAC_API, "ClusterRoleBinding"), (ADMISSION_API, POLICY_BINDING)];
 
+/// The namespace that is never exempt as a whole, because workloads share it with a plugin that is installed there.
+pub(crate) const DEFAULT_NAMESPACE: &str = "default";
+/// The annotation of the policy's binding that lists [`WorkloadHold::exempt_prefixes`], with commas.
+pub(crate) const PREFIXES_ANNOTATION: &str = "kubewright.dev/exempt-prefixes";
+
 /// The hold of a practice restore on the workloads of its cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WorkloadHold {
     /// The namespaces whose Pods start all the same.
     pub exempt_namespaces: Vec<String>,
+    /// The Pods in `default` also start if their names begin with one of these.
+    pub exempt_prefixes: Vec<String>,
 }
 
 impl WorkloadHold {
@@ -25,13 +32,33 @@ impl WorkloadHold {
         Ok(client.find(&path).await?.map(|binding| {
             let selector = &binding["spec"]["matchResources"]["namespaceSelector"];
             let names = selector["matchExpressions"][0]["values"].as_array().into_iter().flatten();
-            Self { exempt_namespaces: names.filter_map(|name| name.as_str().map(String::from)).collect() }
+            let prefixes =
+                binding["metadata"]["annotations"][PREFIXES_ANNOTATION].as_str().unwrap_or_default();
+            Self {
+                exempt_namespaces: names.filter_map(|name| name.as_str().map(String::from)).collect(),
+                exempt_prefixes: prefixes.split_terminator(',').map(String::from).collect(),
+            }
         }))
     }
 
     /// Whether the Pods of a namespace are kept from starting.
     pub fn covers(&self, namespace: &str) -> bool {
         self.exempt_namespaces.iter().all(|exempt| exempt != namespace)
+    }
+
+    /// Whether this Pod is kept from starting.
+    pub(crate) fn covers_pod(&self, namespace: &str, name: &str) -> bool {
+        let has_prefix = self.exempt_prefixes.iter().any(|prefix| name.starts_with(prefix));
+        self.covers(namespace) && !(namespace == DEFAULT_NAMESPACE && has_prefix)
+    }
+
+    /// Names the Pods that are held, such as `all Pods outside kube-system`.
+    pub fn held_pods(&self) -> String {
+        let outside = format!("all Pods outside {}", self.exempt_namespaces.join(", "));
+        match self.exempt_prefixes.as_slice() {
+            [] => outside,
+            prefixes => format!("{outside}, except for {}* in {DEFAULT_NAMESPACE}", prefixes.join("*, ")),
+        }
     }
 
     /// The arguments with which `kubectl` ends a hold.

@@ -104,8 +104,7 @@ fn workload_hold<'a>(look: &'a Look<'_>) -> Option<&'a WorkloadHold> {
 
 fn held_workloads(look: &Look<'_>) -> Vec<Fault> {
     let note = |hold: &WorkloadHold| {
-        let message =
-            format!("a practice restore holds all Pods outside {}", hold.exempt_namespaces.join(", "));
+        let message = format!("a practice restore holds {}", hold.held_pods());
         let start = Step::decision("if they may run with the original's Secrets, start them")
             .running(format!("kubectl {}", WorkloadHold::release_arguments()));
         Fault::note(Part::Pods, Code("doctor.unfinished"), message).advise(start)

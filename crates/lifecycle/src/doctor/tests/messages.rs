@@ -43,7 +43,8 @@ fn held_workloads_are_one_note_and_explain_their_webhooks() {
     case.objects.dead_webhooks =
         vec![Webhook { configuration, service, has_service: true, is_for_pods: true }];
     let exempt_namespaces = vec!["kube-system".into()];
-    case.objects.workload_hold = Some(kubeadm::observed::workload_hold::WorkloadHold { exempt_namespaces });
+    case.objects.workload_hold =
+        Some(kubeadm::observed::workload_hold::WorkloadHold { exempt_namespaces, ..Default::default() });
     let found = faults(case);
     assert!(found.len() == 1 && !found[0].is_error());
     assert_eq!(found[0].message, "a practice restore holds all Pods outside kube-system");

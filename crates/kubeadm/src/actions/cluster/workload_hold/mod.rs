@@ -49,7 +49,7 @@ pub(crate) async fn place(
     hold: &WorkloadHold,
     timeout: Duration,
 ) -> Result<(), ChangeError> {
-    context.say(format!("Holding all Pods outside {}.", hold.exempt_namespaces.join(", ")));
+    context.say(format!("Holding {}.", hold.held_pods()));
     let api = PatientClient { client, timeout };
     webhooks::suspend(&api)
         .await

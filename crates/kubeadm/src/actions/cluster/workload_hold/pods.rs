@@ -60,12 +60,14 @@ async fn bound_pods(api: &PatientClient<'_>, hold: &WorkloadHold) -> Result<Vec<
     let all = ObjectPath::collection("v1", "Pod", "")?;
     let summary = |pod: Value| {
         let metadata = &pod["metadata"];
-        let namespace = metadata["namespace"].as_str().filter(|it| hold.covers(it) && would_start(&pod))?;
+        let name = metadata["name"].as_str()?;
+        let namespace =
+            metadata["namespace"].as_str().filter(|it| hold.covers_pod(it, name) && would_start(&pod))?;
         let mut owners = metadata["ownerReferences"].as_array().into_iter().flatten();
         Some(BoundPod {
             has_controller: owners.any(|owner| owner["controller"] == true),
             namespace: namespace.into(),
-            name: metadata["name"].as_str()?.into(),
+            name: name.into(),
         })
     };
     let mut pods = api.ask(async || api.client.summarize(&all, None, &summary).await).await?;

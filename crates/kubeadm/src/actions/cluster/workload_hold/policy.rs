@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 
 use super::PatientClient;
 use crate::actions::error::ChangeError;
-use crate::observed::workload_hold::{ADMISSION_API, NAME, POLICY_BINDING, WorkloadHold};
+use crate::observed::workload_hold::{
+    ADMISSION_API, DEFAULT_NAMESPACE, NAME, POLICY_BINDING, PREFIXES_ANNOTATION, WorkloadHold,
+};
 
 /// What the API server responds to a request that the policy refuses.
 pub(super) const REFUSAL: &str = "a practice restore holds the workloads of this cluster";
@@ -24,7 +26,7 @@ const RULES: [&str; 3] = [
 
 /// Creates the policy, and waits until the API server refuses by it.
 pub(super) async fn enforce(api: &PatientClient<'_>, hold: &WorkloadHold) -> Result<(), ChangeError> {
-    for object in [policy(), binding(hold)] {
+    for object in [policy(hold), binding(hold)] {
         api.apply(&object)
             .await
             .map_err(ChangeError::api("cannot create the policy that holds the workloads"))?;
@@ -55,16 +57,29 @@ async fn check_refusal(api: &PatientClient<'_>) -> Result<(), String> {
     }
 }
 
-fn policy() -> Value {
+pub(super) fn policy(hold: &WorkloadHold) -> Value {
     let creation_of = |group: &str, resources: &[&str]| json!({ "operations": ["CREATE"], "apiGroups": [group], "apiVersions": ["v1"], "resources": resources });
     let requests = [creation_of("", &["pods", "pods/binding", "bindings"]), creation_of("batch", &["jobs"])];
     let validations = RULES
         .map(|expression| json!({ "expression": expression, "message": REFUSAL, "reason": "Forbidden" }));
+    // A Binding has the name of its Pod, but neither its labels nor its owner.
+    let lacks_prefix = |prefix: &String| {
+        let expression = format!(
+            "request.namespace != '{DEFAULT_NAMESPACE}' || !object.metadata.name.startsWith('{prefix}')"
+        );
+        json!({ "name": format!("not-{}", prefix.trim_end_matches('-')), "expression": expression })
+    };
+    let conditions: Vec<Value> = hold.exempt_prefixes.iter().map(lacks_prefix).collect();
     json!({
         "apiVersion": ADMISSION_API,
         "kind": "ValidatingAdmissionPolicy",
         "metadata": { "name": NAME },
-        "spec": { "failurePolicy": "Fail", "matchConstraints": { "resourceRules": requests }, "validations": validations },
+        "spec": {
+            "failurePolicy": "Fail",
+            "matchConstraints": { "resourceRules": requests },
+            "matchConditions": conditions,
+            "validations": validations,
+        },
     })
 }
 
@@ -73,7 +88,7 @@ fn binding(hold: &WorkloadHold) -> Value {
     json!({
         "apiVersion": ADMISSION_API,
         "kind": POLICY_BINDING,
-        "metadata": { "name": NAME },
+        "metadata": { "name": NAME, "annotations": { PREFIXES_ANNOTATION: hold.exempt_prefixes.join(",") } },
         "spec": {
             "policyName": NAME,
             "validationActions": ["Deny"],

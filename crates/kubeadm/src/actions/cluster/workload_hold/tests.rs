@@ -84,7 +84,26 @@ fn pod(namespace: &str, name: &str, phase: &str) -> Value {
 }
 
 fn hold() -> WorkloadHold {
-    WorkloadHold { exempt_namespaces: vec!["kube-flannel".into(), "kube-system".into()] }
+    WorkloadHold {
+        exempt_namespaces: vec!["kube-flannel".into(), "kube-system".into()],
+        exempt_prefixes: vec!["cilium-".into()],
+    }
+}
+
+#[test]
+fn only_the_pods_of_the_plugin_are_exempt_in_default() {
+    let hold = hold();
+    assert!(!hold.covers_pod("default", "cilium-x7k2p"));
+    assert!(hold.covers_pod("default", "web") && hold.covers_pod("shop", "cilium-x7k2p"));
+    assert_eq!(
+        hold.held_pods(),
+        "all Pods outside kube-flannel, kube-system, except for cilium-* in default"
+    );
+    let expression = "request.namespace != 'default' || !object.metadata.name.startsWith('cilium-')";
+    assert_eq!(
+        policy::policy(&hold)["spec"]["matchConditions"],
+        json!([{ "name": "not-cilium", "expression": expression }])
+    );
 }
 
 #[test]
