@@ -37,7 +37,7 @@ impl ManifestChanges {
     pub(crate) fn observe(file: &ClusterFile, member: Option<&Connection>) -> Result<Self, FleetError> {
         let Some(entries) = file.manifest_entries() else { return Ok(Self::default()) };
         // No entry could become ready, and no hook of a chart could run.
-        if member.map(|member| member.query(&ObserveWorkloadHold)).transpose()? == Some(true) {
+        if member.map(|member| member.query(&ObserveWorkloadHold)).transpose()?.flatten().is_some() {
             return Ok(Self { notes: vec![held_note()], ..Self::default() });
         }
         let inventory = member.map(|member| member.query(&LoadInventory)).transpose()?.unwrap_or_default();

@@ -26,6 +26,7 @@ mod run;
 mod source;
 #[cfg(test)]
 mod tests;
+mod workload_hold;
 
 use std::path::PathBuf;
 

@@ -1,6 +1,7 @@
 //! Detects a practice cluster whose workloads are held. `actions/cluster/workload_hold` says how the hold works.
 
 use cluster::kube::{ApiError, Client, ObjectPath};
+use serde::{Deserialize, Serialize};
 
 /// The name of each object of the hold, and of its condition in webhooks.
 pub(crate) const NAME: &str = "kubewright-practice";
@@ -17,7 +18,8 @@ pub(crate) const DEFAULT_NAMESPACE: &str = "default";
 pub(crate) const PREFIXES_ANNOTATION: &str = "kubewright.dev/exempt-prefixes";
 
 /// The hold of a practice restore on the workloads of its cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct WorkloadHold {
     /// The namespaces whose Pods start all the same.
     pub exempt_namespaces: Vec<String>,

@@ -40,12 +40,12 @@ impl Request for SizeAddons {
 pub struct ObserveWorkloadHold;
 
 impl Request for ObserveWorkloadHold {
-    type Answer = bool;
+    type Answer = Option<WorkloadHold>;
     const NAME: &str = "workloadHold";
     const DOING: &str = "checking whether the workloads are held";
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         let client = administrator(agent.context, None).await?;
-        Ok(WorkloadHold::observe(&client).await?.is_some())
+        Ok(WorkloadHold::observe(&client).await?)
     }
 }

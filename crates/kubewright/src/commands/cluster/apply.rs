@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::operator::convergence;
 use super::plan::KIND;
+use super::restore::practice;
 use super::{Command, Failure, batches, file, usage};
 use crate::cli::names;
 
@@ -21,7 +22,13 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return Err(usage(format!("{} has no field backup", path.display()), "leave out --take-over"));
     }
     let scope = if takes_over { Scope::TakeOver } else { Scope::File };
-    convergence(command, &path, batches).apply(&file, &scope, saved, |report| command.report("", report))
+    let mut may_be_held = takes_over;
+    convergence(command, &path, batches).apply(&file, &scope, saved, |report| {
+        if std::mem::take(&mut may_be_held) {
+            practice::warn_of_hold(command, &file, &path);
+        }
+        command.report("", report);
+    })
 }
 
 /// Reads the saved plan that `--plan` names.

@@ -1,7 +1,7 @@
 //! `cluster restore`: brings a cluster back from a backup, on all hosts of its file.
 
 mod fetch;
-mod practice;
+pub(super) mod practice;
 mod texts;
 
 use std::collections::BTreeMap;
@@ -25,6 +25,7 @@ use kubeadm::context::question::{self, Question};
 use serde_json::json;
 
 use self::fetch::fetch;
+use self::practice::ObservedHold;
 use self::texts::Ending;
 use super::operator::{convergence, download, identity};
 use super::story::Story;
@@ -125,7 +126,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         file.ca_cert_hash = None;
     }
     let advice = format!("The data is back, and is not replaced a second time; {AGAIN}");
-    let (mut report, unscheduled) =
+    let (mut report, unscheduled, workload_hold) =
         finish(command, &file, &remains.without(&course.displaced), &course, &wish, &mut left)
             .map_err(|failure| again(failure, &advice))?;
     let ending = Ending {
@@ -135,7 +136,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         left: &left,
         gone: &gone,
         unscheduled: &unscheduled,
-        is_practice: record.is_practice,
+        hold: &workload_hold,
     };
     report["result"] = "done".into();
     report["changed"] = true.into();
@@ -147,7 +148,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     report["backups"] = ending.backups();
     // The text ends with the same words.
     let held = ending.held_workloads().filter(|_| command.output != Output::Text);
-    super::warn(command, ending.warning().into_iter().chain(held).collect());
+    let missing_hold = practice::missing_hold(&workload_hold, record.is_practice);
+    super::warn(command, [ending.warning(), held, missing_hold].into_iter().flatten().collect());
     match check_function(command, &file, &course) {
         Ok(function) => command.report(&ending.text(function == ClusterFunction::Works), report),
         Err(failure) => return Err(command.report_failed(&ending.text(false), report, failure)),
@@ -174,7 +176,8 @@ fn check_function(
         .map_err(|e| Failure::of(&e))
 }
 
-/// Lets the empty hosts join, and cleans up. Adds the tasks of workers to `left`. Returns the report, and why hosts send no backups.
+/// Lets the empty hosts join, and cleans up. Adds the tasks of workers to `left`. Returns the report, why hosts send no backups,
+/// and whether the workloads are held.
 fn finish(
     command: &Command<'_>,
     file: &ClusterFile,
@@ -182,7 +185,7 @@ fn finish(
     course: &Course,
     wish: &RestoreWish,
     left: &mut Leftovers,
-) -> Result<(serde_json::Value, BTreeMap<String, String>), Failure> {
+) -> Result<(serde_json::Value, BTreeMap<String, String>, ObservedHold), Failure> {
     let failed = |e: FleetError| Failure::of(&e);
     if command.output == Output::Text {
         render::print("\n");
@@ -211,6 +214,7 @@ fn finish(
                 (host, diagnostic.one_line() + &help.unwrap_or_default())
             })
             .collect(),
+        nodes.fleet.observe_workload_hold(),
     ))
 }
 

@@ -10,7 +10,7 @@ use host::ShellWord;
 use serde_json::{Value, json};
 
 use super::fetch::Fetched;
-use super::practice;
+use super::practice::{self, ObservedHold};
 use crate::render::{human_duration, table, tasks};
 
 /// What the user agrees to.
@@ -109,7 +109,7 @@ pub(super) struct Ending<'a> {
     pub(super) gone: &'a [String],
     /// Why backups could not be scheduled, by host.
     pub(super) unscheduled: &'a BTreeMap<String, String>,
-    pub(super) is_practice: bool,
+    pub(super) hold: &'a ObservedHold,
 }
 
 impl Ending<'_> {
@@ -143,9 +143,9 @@ impl Ending<'_> {
         })
     }
 
-    /// How the workloads of a practice run start.
+    /// How the workloads start, if they are held.
     pub(super) fn held_workloads(&self) -> Option<String> {
-        self.is_practice.then(|| practice::how_to_start(self.file, self.path))
+        practice::how_to_start(self.file, self.path, self.hold)
     }
 
     /// `works` says whether all nodes have passed the check of function without a warning.
@@ -172,7 +172,7 @@ impl Ending<'_> {
                 self.take_over()
             );
         }
-        text.extend(self.held_workloads().map(|held| format!("The workloads are held: {held}\n")));
+        text.extend(self.held_workloads().map(|held| format!("The workloads are stopped: {held}\n")));
         text + &tasks::text(&self.left.tasks)
     }
 }
