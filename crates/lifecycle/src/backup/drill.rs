@@ -39,6 +39,9 @@ pub struct Drill {
     /// Set if the drill was put off for lack of disk space, and so has not run: when the first of these drills in a row began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub put_off_since: Option<Timestamp>,
+    /// Why this host could not have restored the backup of its own last drill, if it lacked the disk space.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lacking_room: Option<String>,
 }
 
 impl Drill {
@@ -49,7 +52,16 @@ impl Drill {
                 Finding::Passed => Verdict::Passed(Census::default()),
                 _ => Verdict::Failed("another node has run it".into()),
             };
-            Self { time: mark.time, copy: Some(mark.copy), verdict, seconds: 0, put_off_since: None }
+            // The drill of another node says nothing about the disk of this one.
+            let lacking_room = own.as_ref().and_then(|own| own.lacking_room.clone());
+            Self {
+                time: mark.time,
+                copy: Some(mark.copy),
+                verdict,
+                seconds: 0,
+                put_off_since: None,
+                lacking_room,
+            }
         });
         match (own, marked) {
             (Some(own), Some(marked)) => Some(if own.supersedes(&marked) { own } else { marked }),
@@ -83,11 +95,12 @@ pub async fn drill_file(context: Context<'_>, file: &Path, key_file: &Path) -> R
     let (begin, time) = (Instant::now(), context.clock.now());
     Operation::EtcdDrill.check(context).await?;
     read_key(context, key_file)?;
-    let mut put_off_since = None;
+    let (mut put_off_since, mut lacking_room) = (None, None);
     let outcome = async {
         let sandbox = Sandbox::open(context)?;
         let real_file = context.host.canonical(file)?.unwrap_or_else(|| file.into());
-        warn_of_room_for_restore(context, context.host.info(&real_file)?.map_or(0, |info| info.size));
+        lacking_room =
+            warn_of_room_for_restore(context, context.host.info(&real_file)?.map_or(0, |info| info.size));
         if let Some(verdict) = put_off(context, 0)? {
             put_off_since = Some(time);
             return Err(verdict);
@@ -95,7 +108,7 @@ pub async fn drill_file(context: Context<'_>, file: &Path, key_file: &Path) -> R
         try_restore(context, &sandbox, file, key_file, None).await
     };
     let verdict = Verdict::of(outcome.await);
-    Ok(Drill { time, copy: None, verdict, seconds: begin.elapsed().as_secs(), put_off_since })
+    Ok(Drill { time, copy: None, verdict, seconds: begin.elapsed().as_secs(), put_off_since, lacking_room })
 }
 
 /// Runs a drill of the backup with this name, or of the newest. Without `key_file`, the schedule's key is used. Returns `None` if a
@@ -135,11 +148,11 @@ pub async fn drill_backup(
     let key_file =
         key_file.map(Into::into).or_else(|| catalog.kept_key(copy)).ok_or(BackupError::NoSchedule)?;
     let (key, _) = read_key(context, &key_file)?;
-    let (mut has_key, mut put_off_since) = (true, None);
+    let (mut has_key, mut put_off_since, mut lacking_room) = (true, None, None);
     let outcome = async {
         catalog.require_key(copy, &key).inspect_err(|_| has_key = false).map_err(Verdict::failed)?;
         let sandbox = Sandbox::open(context)?;
-        warn_of_room_for_restore(context, copy.object.size);
+        lacking_room = warn_of_room_for_restore(context, copy.object.size);
         if let Some(verdict) = put_off(context, copy.object.size)? {
             put_off_since = standing.as_ref().and_then(|drill| drill.put_off_since).or(Some(time));
             return Err(verdict);
@@ -152,8 +165,14 @@ pub async fn drill_backup(
         try_restore(context, &sandbox, &file, &key_file, Some(copy)).await
     };
     let verdict = Verdict::of(outcome.await);
-    let drill =
-        Drill { time, copy: Some(copy.time), verdict, seconds: begin.elapsed().as_secs(), put_off_since };
+    let drill = Drill {
+        time,
+        copy: Some(copy.time),
+        verdict,
+        seconds: begin.elapsed().as_secs(),
+        put_off_since,
+        lacking_room,
+    };
     // A drill with the wrong key says nothing about its backup, and one of another cluster nothing about this schedule.
     if let Some(folder) = folder.filter(|folder| has_key && folder.cluster == copy.object.folder) {
         record(context, &catalog, folder, &drill).await;
@@ -168,19 +187,22 @@ fn put_off(context: Context<'_>, fetched_size: u64) -> Result<Option<Verdict>, H
     Ok(crossed.map(|crossed| Verdict::NotRun(format!("it is put off, because it would leave {crossed}"))))
 }
 
-/// A drill needs less disk space than a restore, so it could pass on a host that cannot restore the backup.
-fn warn_of_room_for_restore(context: Context<'_>, backup_size: u64) {
+/// A drill needs less disk space than a restore, so it could pass on a host that cannot restore the backup. Returns what
+/// is lacking.
+fn warn_of_room_for_restore(context: Context<'_>, backup_size: u64) -> Option<String> {
     let checked = EtcdMemberHost::observe_any(context.host).map_err(SpaceError::from).and_then(|site| {
         // The database is nearly all of a backup.
         let member = site.as_ref().map(|site| (site.directory.as_path(), backup_size));
         room::require_for_backup(context.host, backup_size, member)
     });
-    let Err(error) = checked else { return };
+    let error = checked.err()?;
     let finding = match error {
         SpaceError::Full { .. } => "this host lacks the room to restore this backup",
         SpaceError::Host(_) => "it is unknown whether this host has the room to restore this backup",
     };
-    context.tell(Event::warning(format!("{finding}: {}", Diagnostic::of(&error).one_line())));
+    let reason = Diagnostic::of(&error).one_line();
+    context.tell(Event::warning(format!("{finding}: {reason}")));
+    matches!(error, SpaceError::Full { .. }).then_some(reason)
 }
 
 /// After a failure, the next backup is tried at once. A drill that was put off stays due.
@@ -264,7 +286,23 @@ mod tests {
     use crate::backup::folder::tests::{at, copy, folder, mark};
 
     fn drill(hour: i64, verdict: Verdict, copy: i64) -> Option<Drill> {
-        Some(Drill { time: at(hour), copy: Some(at(copy)), verdict, seconds: 0, put_off_since: None })
+        Some(Drill {
+            time: at(hour),
+            copy: Some(at(copy)),
+            verdict,
+            seconds: 0,
+            put_off_since: None,
+            lacking_room: None,
+        })
+    }
+
+    #[test]
+    fn a_lack_of_room_is_stored_and_outlasts_the_drill_of_another_node() {
+        let own = drill(2, Verdict::Passed(Census::default()), 1)
+            .map(|it| Drill { lacking_room: Some("9 MiB are needed".into()), ..it });
+        let stored = serde_json::from_value(serde_json::to_value(own).unwrap()).unwrap();
+        let standing = Drill::standing(stored, Some(&folder(vec![mark(5, true, 2)])), at(9)).unwrap();
+        assert_eq!((standing.time, standing.lacking_room.as_deref()), (at(5), Some("9 MiB are needed")));
     }
 
     #[test]

@@ -14,10 +14,11 @@ use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 use crate::sandbox::Verdict;
 
-pub(super) const RULES: &[Rule] = &[data_loss, senders, agreement, copies, keys, drill];
+pub(super) const RULES: &[Rule] = &[data_loss, senders, agreement, copies, keys, drill, room_for_restore];
 
 const BACKUPS: Code = Code("doctor.backups");
 const BACKUP_KEY: Code = Code("doctor.backup-key");
+const DRILL_CODE: Code = Code("doctor.drill");
 const SEND: &str = "kubewright etcd snapshot send";
 const DRILL: &str = "kubewright etcd drill";
 /// A drill's timer fires up to ten minutes late, and the drill takes time.
@@ -198,7 +199,7 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
         };
         copies.schedule.policy.drill_every().is_some_and(is_longer)
     };
-    let code = Code("doctor.drill");
+    let code = DRILL_CODE;
     let Some(Drill { time, verdict, put_off_since, .. }) = &copies.drill else {
         let since = copies.schedule.policy.decided.or(copies.listed.first().copied());
         let never =
@@ -233,6 +234,14 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
         Verdict::Passed(_) => return Vec::new(),
     };
     vec![fault.repair("send a new backup", SEND).repair("then drill it", DRILL)]
+}
+
+fn room_for_restore(look: &Look<'_>) -> Vec<Fault> {
+    let drill = look.status.copies.as_ref().and_then(|copies| copies.drill.as_ref());
+    let Some(reason) = drill.and_then(|drill| drill.lacking_room.as_ref()) else { return Vec::new() };
+    let message = "at its last drill, this host lacked the room to restore the backup";
+    let fault = Fault::note(Part::Administration, DRILL_CODE, message).seen(reason);
+    vec![fault.decide("free space on that file system").repair("then run a drill", DRILL)]
 }
 
 fn age(time: Timestamp, now: Timestamp) -> String {
