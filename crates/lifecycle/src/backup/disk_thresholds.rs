@@ -85,14 +85,16 @@ pub(super) fn crossed_by(
     let has_node_files = space::share_file_system(host, directory, root.as_ref())?;
     let has_images = space::share_file_system(host, directory, &image_directory(host))?;
     let existing = space::existing(host, directory)?;
-    let (left, total) = (host.free_space(&existing)?.saturating_sub(bytes), host.total_space(&existing)?);
+    let (free, total) = (host.free_space(&existing)?, host.total_space(&existing)?);
     let highest = thresholds(&config, &drop_ins, &flag)
         .into_iter()
         .filter(|threshold| if threshold.signal == NODE_SIGNAL { has_node_files } else { has_images })
+        // Past this threshold, the kubelet deletes unused images whatever is written.
+        .filter(|threshold| threshold.field != IMAGE_COLLECTION || free >= threshold.bytes(total))
         .max_by_key(|threshold| threshold.bytes(total));
     let crossed = highest.map(|threshold| CrossedThreshold {
         directory: directory.into(),
-        left,
+        left: free.saturating_sub(bytes),
         wanted: threshold.bytes(total),
         threshold,
     });
@@ -212,6 +214,15 @@ mod tests {
         check("evictionHard: {nodefs.available: 2Gi}, mergeDefaultEvictionSettings: true", Some(15));
         check("evictionSoft: {nodefs.available: 20.5%}", Some(20));
         assert_eq!(wanted(&node("{imageGCHighThresholdPercent: 75}"), 6), Some(25));
+    }
+
+    #[test]
+    fn a_disk_that_is_past_the_collection_of_images_has_only_the_thresholds_of_eviction() {
+        let mut host = node("evictionHard: {nodefs.available: 5%}");
+        host.free_space = 14 << 30;
+        assert_eq!([wanted(&host, 9), wanted(&host, 10)], [None, Some(5)]);
+        host.free_space = 4 << 30;
+        assert_eq!(wanted(&host, 0), Some(5));
     }
 
     #[test]
