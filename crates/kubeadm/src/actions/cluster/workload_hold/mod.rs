@@ -51,11 +51,12 @@ pub(crate) async fn place(
 ) -> Result<(), ChangeError> {
     context.say(format!("Holding {}.", hold.held_pods()));
     let api = PatientClient { client, timeout };
-    webhooks::suspend(&api)
-        .await
-        .map_err(ChangeError::api("cannot suspend the admission webhooks of the practice cluster"))?;
+    let failure = "cannot suspend the admission webhooks of the practice cluster";
+    webhooks::suspend(&api).await.map_err(ChangeError::api(failure))?;
     policy::enforce(&api, hold).await?;
-    pods::unbind(context, &api, hold).await
+    pods::unbind(context, &api, hold).await?;
+    // In some clusters the webhooks apply again from here on, and would have refused the recreated Pods.
+    webhooks::tie_to_binding(&api).await.map_err(ChangeError::api(failure))
 }
 
 /// Ends the hold that data brings along if it was saved from a practice cluster. Does what the administrator's command does.

@@ -130,7 +130,9 @@ fn a_hold_takes_pods_off_their_nodes_behind_a_webhook_and_can_be_repeated_and_re
     let nodes: Vec<_> = nodes.map(|it| json!([it["metadata"]["name"], it["spec"]["nodeName"]])).collect();
     assert_eq!(json!(nodes), json!([["agent", "cp1"], ["done", "cp1"], ["web", null]]));
     assert!(cluster.objects.values().all(|it| it["kind"] != "ClusterRoleBinding"));
-    assert!(cluster.condition.as_ref().is_some_and(|it| it.starts_with("!authorizer.")));
+    let (released, permissive) = cluster.condition.as_ref().unwrap().split_once(" || ").unwrap();
+    assert!(released.starts_with("!authorizer.") && released.ends_with(".check('suspend').allowed()"));
+    assert!(permissive.starts_with("authorizer.") && permissive.ends_with(".check('keep').allowed()"));
     let warnings = testbed.warnings();
     assert!(warnings.len() == 1 && warnings[0].contains("strict/old"), "{warnings:?}");
 }

@@ -3,6 +3,9 @@
 //! A webhook whose Pods are held would refuse or delay the joins and the Pods of the network. Each webhook gets one more match
 //! condition, which asks whether that binding gives an account a permission. Once the binding is deleted, the condition is always
 //! met, so nothing has to edit the webhooks again. The account does not exist, and the permission allows nothing.
+//!
+//! Some clusters allow all ServiceAccounts everything. The condition is therefore also met if the account has a permission that the
+//! binding does not give. Such a cluster keeps its webhooks during the hold, and does not lose them for good.
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, ObjectPath};
@@ -15,18 +18,25 @@ const KINDS: [&str; 2] = ["MutatingWebhookConfiguration", "ValidatingWebhookConf
 const GROUP: &str = "kubewright.dev";
 const RESOURCE: &str = "webhooks";
 const VERB: &str = "suspend";
+const UNGRANTED_VERB: &str = "keep";
 
-/// Suspends all webhooks that the cluster has now.
+/// Suspends all webhooks that the cluster has now, without any condition. [`tie_to_binding`] must follow.
 pub(super) async fn suspend(api: &PatientClient<'_>) -> Result<(), ApiError> {
     // Webhooks may guard roles too. They are never asked about their own configurations.
     set_condition(api, "false").await?;
     for object in permission() {
         api.apply(&object).await?;
     }
-    let lacks_permission = format!(
-        "!authorizer.serviceAccount('{KUBE_SYSTEM}', '{NAME}').group('{GROUP}').resource('{RESOURCE}').check('{VERB}').allowed()"
-    );
-    set_condition(api, &lacks_permission).await
+    Ok(())
+}
+
+/// Lets the suspension end with the binding.
+pub(super) async fn tie_to_binding(api: &PatientClient<'_>) -> Result<(), ApiError> {
+    // The cost limit of an expression allows two such checks.
+    let [granted, ungranted] = [VERB, UNGRANTED_VERB].map(|verb| {
+        format!("authorizer.serviceAccount('{KUBE_SYSTEM}', '{NAME}').group('{GROUP}').resource('{RESOURCE}').check('{verb}').allowed()")
+    });
+    set_condition(api, &format!("!{granted} || {ungranted}")).await
 }
 
 async fn set_condition(api: &PatientClient<'_>, expression: &str) -> Result<(), ApiError> {
