@@ -35,16 +35,28 @@ pub(super) async fn unbind(
     api: &PatientClient<'_>,
     hold: &WorkloadHold,
 ) -> Result<(), ChangeError> {
+    let mut left_to_controllers = Vec::new();
     for pod in bound_pods(api, hold).await.map_err(ChangeError::api(FAILURE))? {
-        let refusal = recreate(api, &pod).await.map_err(ChangeError::api(FAILURE))?;
-        if let Some(reason) = refusal.filter(|_| !pod.has_controller) {
-            context.tell(Event::warning(format!(
-                "the practice cluster lacks the Pod {}/{}, which has no controller and was not admitted again: {}",
-                pod.namespace,
-                pod.name,
-                secrets::text(&reason).trim_end()
-            )));
+        let Some(reason) = recreate(api, &pod).await.map_err(ChangeError::api(FAILURE))? else { continue };
+        if pod.has_controller {
+            left_to_controllers.push(pod.namespace);
+            continue;
         }
+        context.tell(Event::warning(format!(
+            "the practice cluster lacks the Pod {}/{}, which has no controller and was not admitted again: {}",
+            pod.namespace,
+            pod.name,
+            secrets::text(&reason).trim_end()
+        )));
+    }
+    if let count @ 1.. = left_to_controllers.len() {
+        left_to_controllers.dedup();
+        context.tell(Event::warning(format!(
+            "{count} of the restored Pods with a controller could not be recreated, for example because of a ResourceQuota. Their \
+             replacements lack what webhooks would add, such as sidecars. After you have started the workloads, run \
+             `kubectl rollout restart` for those in: {}",
+            left_to_controllers.join(", ")
+        )));
     }
     match bound_pods(api, hold).await.map_err(ChangeError::api(FAILURE))?.first() {
         None => Ok(()),

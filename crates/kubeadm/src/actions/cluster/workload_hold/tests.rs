@@ -138,6 +138,21 @@ fn a_hold_takes_pods_off_their_nodes_behind_a_webhook_and_can_be_repeated_and_re
 }
 
 #[test]
+fn refused_pods_with_a_controller_get_one_warning() {
+    let pods = ["a", "b"].map(|name| {
+        let mut owned = pod("strict", name, "Running");
+        owned["metadata"]["ownerReferences"] = json!([{ "controller": true }]);
+        owned
+    });
+    let (api, _) = Cluster::with_pods(&pods).serve();
+    let testbed = Testbed::new(FakeHost::ready());
+    testbed.run(async |context| place(context, &api.client().await, &hold(), TIMEOUT).await.unwrap());
+    let warnings = testbed.warnings();
+    assert!(warnings.len() == 1 && warnings[0].contains("2 of the restored Pods"), "{warnings:?}");
+    assert!(warnings[0].contains("`kubectl rollout restart` for those in: strict"), "{warnings:?}");
+}
+
+#[test]
 fn a_policy_that_is_not_enforced_is_no_hold() {
     let (api, _) = Cluster { ignores_policies: true, ..Cluster::default() }.serve();
     let testbed = Testbed::new(FakeHost::ready());
