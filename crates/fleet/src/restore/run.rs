@@ -223,7 +223,11 @@ impl Restore<'_> {
             }
             Action::AddImages => fleet.add_images(site, order.supplies.of(action, site)?, false),
             Action::StartProxy => fleet.start_proxy(site, &order.plan.api_servers),
-            Action::CheckRoom => node.query(&order.duty_check(&site.host.name)?),
+            Action::CheckRoom => node.query(&order.duty_check(&site.host.name)?).map(|warning| {
+                if let Some(message) = warning {
+                    (site.event)(&json!({ "event": "warning", "message": message }));
+                }
+            }),
             Action::UploadBackup => order.upload(node),
             Action::VerifyBackup => {
                 node.query(&VerifyUploadedBackup { force: order.wish.choice == Choice::Force })

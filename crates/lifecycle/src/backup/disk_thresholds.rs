@@ -1,4 +1,4 @@
-//! The free disk space below which this node's kubelet evicts Pods or deletes images. Drills and backups write large files.
+//! The free disk space below which this node's kubelet evicts Pods or deletes images. Drills, backups and restores write large files.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,7 +25,7 @@ const DEFAULT_IMAGE_COLLECTION_PERCENT: u64 = 85;
 
 /// A threshold of the kubelet that new files would cross.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct CrossedThreshold {
+pub(crate) struct CrossedThreshold {
     directory: PathBuf,
     /// The free bytes that would be left.
     left: u64,
@@ -72,7 +72,7 @@ impl Threshold {
 }
 
 /// The highest threshold that `bytes` more in `directory` would cross. A host without a kubelet's configuration has none.
-pub(super) fn crossed_by(
+pub(crate) fn crossed_by(
     host: &dyn Observe,
     directory: &Path,
     bytes: u64,

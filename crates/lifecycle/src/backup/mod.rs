@@ -13,7 +13,7 @@
 
 mod catalog;
 mod delete;
-mod disk_thresholds;
+pub(crate) mod disk_thresholds;
 mod drill;
 mod error;
 mod folder;

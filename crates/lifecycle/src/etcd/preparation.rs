@@ -31,19 +31,22 @@ pub enum RestoreDuty {
     Join(PathBuf),
 }
 
-/// Checks that this host can do its duty. First removes what killed restores have left, because that takes up room.
+/// Checks that this host can do its duty. First removes what killed restores have left, because that takes up room. Returns a
+/// warning if the duty may cross a threshold of the kubelet.
 pub(super) async fn check_host(
     context: Context<'_>,
     duty: &RestoreDuty,
     backup_size: u64,
     database_size: u64,
-) -> Result<(), RestoreError> {
+) -> Result<Option<String>, RestoreError> {
     let host = context.host;
     let _permit = Permit::on_host(context, Operation::ClusterRestore)?;
     let receives_backup = !matches!(duty, RestoreDuty::Rejoin | RestoreDuty::Join(_));
     uploaded::remove(host, receives_backup.then_some(backup_size))?;
     let data = match duty {
-        RestoreDuty::TakeFiles => return Ok(room::require_for_backup(host, backup_size, None)?),
+        RestoreDuty::TakeFiles => {
+            return Ok(room::require_for_backup(host, backup_size, None).map(|()| None)?);
+        }
         RestoreDuty::Found(data) | RestoreDuty::Join(data) => data.clone(),
         RestoreDuty::Restore => EtcdMemberHost::observe_any(host)?.ok_or(RestoreError::NoMember)?.directory,
         RestoreDuty::Rejoin => {
@@ -53,10 +56,15 @@ pub(super) async fn check_host(
         }
     };
     remove_stage(context, &data)?;
-    if receives_backup {
-        return Ok(room::require_for_backup(host, backup_size, Some((&data, database_size)))?);
-    }
-    Ok(room::require_for_joining(host, &data, database_size.saturating_add(database_size / GROWTH_DIVISOR))?)
+    let written = if receives_backup {
+        room::require_for_backup(host, backup_size, Some((&data, database_size)))?;
+        room::for_rebuild(database_size, true).saturating_add(backup_size)
+    } else {
+        let grown_size = database_size.saturating_add(database_size / GROWTH_DIVISOR);
+        room::require_for_joining(host, &data, grown_size)?;
+        grown_size
+    };
+    Ok(room::threshold_warning(host, &data, written))
 }
 
 /// Removes the half-built data of a killed `etcd restore`, as the next one would. The caller holds the host lock.

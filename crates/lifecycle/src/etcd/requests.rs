@@ -42,7 +42,8 @@ pub struct CheckRestoreDuty {
 }
 
 impl Request for CheckRestoreDuty {
-    type Answer = ();
+    /// A warning for the user.
+    type Answer = Option<String>;
     const NAME: &str = "checkRestoreDuty";
     const DOING: &str = "preparing for the restore";
     const AFTER_FAILED_READ: AfterFailedRead = AfterFailedRead::Continue;

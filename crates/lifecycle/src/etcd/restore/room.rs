@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use host::Observe;
+use host::{Diagnostic, Observe};
 use kubeadm::actions::etcd::space::{self, SpaceError};
 
 use super::uploaded;
 use crate::agent::uploads;
+use crate::backup::disk_thresholds;
 
 /// Checks the room for new data beside the data directory. An encrypted snapshot is decrypted there first.
 pub(super) fn require_for_rebuild(
@@ -43,7 +44,21 @@ pub(crate) fn require_for_joining(
     space::require(host, data, database_size, Some(data))
 }
 
-fn for_rebuild(database_size: u64, is_encrypted: bool) -> u64 {
+/// The warning if `bytes` more beside the data directory cross a threshold of the kubelet. A restore matters more, and is not refused.
+pub(crate) fn threshold_warning(host: &dyn Observe, data: &Path, bytes: u64) -> Option<String> {
+    match disk_thresholds::crossed_by(host, data, bytes) {
+        Ok(crossed) => {
+            crossed.map(|crossed| format!("the restore may leave only {crossed}; free space there"))
+        }
+        Err(e) => Some(format!(
+            "it is unknown whether the restore crosses a threshold of the kubelet: {}",
+            Diagnostic::of(&e).one_line()
+        )),
+    }
+}
+
+/// The most that an encrypted or a plain snapshot takes up while it is restored.
+pub(crate) fn for_rebuild(database_size: u64, is_encrypted: bool) -> u64 {
     database_size.saturating_mul(if is_encrypted { 2 } else { 1 })
 }
 
@@ -79,6 +94,17 @@ mod tests {
         host.free_space = 0;
         host.mounts.push((DATA, "ext4"));
         assert_eq!(needed_mebibytes(&host, true), Some(258));
+    }
+
+    #[test]
+    fn a_threshold_of_the_kubelet_is_only_a_warning() {
+        let mut host = full_host();
+        host.file(cluster::artifacts::layout::KUBELET_CONFIG, "kind: KubeletConfiguration");
+        (host.total_space, host.free_space) = (100 << 30, 16 << 30);
+        let warning = |bytes| threshold_warning(&host, Path::new(DATA), bytes);
+        assert_eq!(warning(SIZE), None);
+        assert!(warning(2 << 30).is_some_and(|text| text.contains("evicts Pods")));
+        assert!(require_for_joining(&host, Path::new(DATA), 2 << 30).is_ok());
     }
 
     #[test]
