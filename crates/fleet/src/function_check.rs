@@ -26,8 +26,7 @@ use crate::run::{HostEvent, PARALLEL_STEPS};
 /// The timeout for a node that was just uncordoned.
 const UNCORDONED_TIMEOUT: Duration = Duration::from_mins(1);
 const CHECKING: &str = "checking that Pods, Services and DNS work";
-const DIAGNOSIS: &str =
-    "kubewright doctor --with-pod (on a worker: kubewright doctor --with-pod --kubeconfig COPY-OF-ADMIN.CONF)";
+const DIAGNOSIS: &str = "kubewright doctor --with-pod (on a worker: kubewright doctor --with-pod --kubeconfig COPY-OF-ADMIN.CONF)";
 
 /// What worked on each node before a run. The default knows nothing.
 #[derive(Clone, Debug, Default)]

@@ -135,13 +135,20 @@ fn refuse_blocked(settings: &DrainSettings, findings: &[DrainFinding]) -> Result
 }
 
 fn remedy_for_budget(concern: &Concern) -> Option<String> {
+    // A budget cannot have both fields, so its owner could not apply it again if the patch set the other one.
+    let suspension = |namespace: &str, name: &str, has_minimum: bool| {
+        let field = if has_minimum { r#""minAvailable":0"# } else { r#""maxUnavailable":"100%""# };
+        format!(
+            r#"accept the outage, and set the budget back afterwards: kubectl -n {namespace} patch poddisruptionbudget {name} --type merge -p '{{"spec":{{{field}}}}}'"#
+        )
+    };
     match concern {
-        Concern::UnmeetableBudget { namespace, name } => Some(format!(
-            r#"add replicas, or run: kubectl -n {namespace} patch poddisruptionbudget {name} --type merge -p '{{"spec":{{"minAvailable":null,"maxUnavailable":1}}}}'"#
-        )),
-        Concern::BudgetWithoutPlace { namespace, name } => Some(format!(
-            r#"add a node first, or accept the outage: kubectl -n {namespace} patch poddisruptionbudget {name} --type merge -p '{{"spec":{{"minAvailable":null,"maxUnavailable":"100%"}}}}'"#
-        )),
+        Concern::UnmeetableBudget { namespace, name, has_minimum } => {
+            Some(format!("add replicas, or {}", suspension(namespace, name, *has_minimum)))
+        }
+        Concern::BudgetWithoutPlace { namespace, name, has_minimum } => {
+            Some(format!("add a node first, or {}", suspension(namespace, name, *has_minimum)))
+        }
         Concern::SeveralBudgets { namespace, names } => Some(format!(
             "keep only one, for example: kubectl -n {namespace} delete poddisruptionbudget {}",
             names.get(1..)?.join(" ")
@@ -187,7 +194,7 @@ mod tests {
 
     #[test]
     fn only_what_is_certain_is_refused() {
-        let budget = Concern::UnmeetableBudget { namespace: "n".into(), name: "b".into() };
+        let budget = Concern::UnmeetableBudget { namespace: "n".into(), name: "b".into(), has_minimum: true };
         let refusal = |actions: &[Action], effect| {
             let mut plan =
                 Plan { steps: actions.iter().map(|it| Step::new("w1", *it)).collect(), ..Plan::default() };
@@ -196,7 +203,9 @@ mod tests {
             refuse_blocked(&DrainSettings::default(), &plan.drains.forecast.findings).err()
         };
         let faults = refusal(&[Action::Remove], DrainEffect::Blocks).unwrap().faults();
-        assert!(faults[0].message.contains("kubectl -n n patch poddisruptionbudget b "));
+        let patch =
+            r#"kubectl -n n patch poddisruptionbudget b --type merge -p '{"spec":{"minAvailable":0}}'"#;
+        assert!(faults[0].message.ends_with(patch));
         assert!(refusal(&[Action::Remove], DrainEffect::MayBlock).is_none());
         assert!(refusal(&[Action::ApplyManifests, Action::Remove], DrainEffect::Blocks).is_none());
         assert!(refusal(&[Action::UpgradeNode, Action::ApplyManifests], DrainEffect::Blocks).is_some());

@@ -148,7 +148,8 @@ impl<'a> Release<'a> {
     }
 
     fn run_in(self, member: &Connection, words: &[&str], chart: Option<&Chart>) -> Result<String, HelmError> {
-        with_kubeconfig(member, self.command(words, chart), |helm| run(helm, chart)).map_err(HelmError::NotRun)?
+        with_kubeconfig(member, self.command(words, chart), |helm| run(helm, chart))
+            .map_err(HelmError::NotRun)?
     }
 }
 

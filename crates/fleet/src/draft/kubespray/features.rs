@@ -70,7 +70,9 @@ fn audit(variables: &Variables, draft: &mut Draft) {
     } else {
         draft.note(
             place.clone(),
-            format!("{AUDIT} gets the policy of `init --hardened`, because {AUDIT_RULES} has no list of rules"),
+            format!(
+                "{AUDIT} gets the policy of `init --hardened`, because {AUDIT_RULES} has no list of rules"
+            ),
         );
         hardened::POLICY.to_owned()
     };

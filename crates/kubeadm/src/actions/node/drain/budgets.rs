@@ -19,6 +19,7 @@ struct Budget {
     selector: Value,
     /// An operator owns the budget.
     has_owner: bool,
+    has_minimum: bool,
     /// How many evictions the budget allows now.
     allowed: u64,
     /// How many it allows at best. `None` if it requires no Pod, or if its status is outdated.
@@ -72,6 +73,7 @@ impl Budgets {
             name: text(&metadata["name"]),
             selector: budget["spec"]["selector"].clone(),
             has_owner: metadata["ownerReferences"].as_array().is_some_and(|owners| !owners.is_empty()),
+            has_minimum: !budget["spec"]["minAvailable"].is_null(),
             allowed,
             allowed_at_best: (is_current && desired > 0)
                 .then(|| expected.saturating_sub(desired).max(allowed)),
@@ -132,15 +134,24 @@ impl Budgets {
         if let [only] = budgets.as_slice()
             && let Some(is_certain) = only.lacks_place(node).filter(|_| pod.is_ready)
         {
-            let concern = Concern::BudgetWithoutPlace { namespace, name: only.name.clone() };
+            let concern = Concern::BudgetWithoutPlace {
+                namespace,
+                name: only.name.clone(),
+                has_minimum: only.has_minimum,
+            };
             return Some((concern, is_certain && is_lasting));
         }
         match budgets.as_slice() {
             [] => None,
             [only] if only.allowed > 0 || (only.allows_unready && !pod.is_ready) => None,
-            [only] if only.is_unmeetable && is_lasting => {
-                Some((Concern::UnmeetableBudget { namespace, name: only.name.clone() }, true))
-            }
+            [only] if only.is_unmeetable && is_lasting => Some((
+                Concern::UnmeetableBudget {
+                    namespace,
+                    name: only.name.clone(),
+                    has_minimum: only.has_minimum,
+                },
+                true,
+            )),
             [only] => Some((Concern::ExhaustedBudget { namespace, name: only.name.clone() }, false)),
             _ => Some((Concern::SeveralBudgets { namespace, names: pod.budgets.clone() }, is_lasting)),
         }

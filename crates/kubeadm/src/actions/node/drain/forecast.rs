@@ -68,14 +68,14 @@ pub enum DrainEffect {
 pub enum Concern {
     /// A PersistentVolume is bound to a node that leaves.
     LocalVolume,
-    /// A PodDisruptionBudget requires all of its Pods.
-    UnmeetableBudget { namespace: String, name: String },
+    /// A PodDisruptionBudget requires all of its Pods. It has either `minAvailable` or `maxUnavailable`.
+    UnmeetableBudget { namespace: String, name: String, has_minimum: bool },
     /// The API server evicts no Pod that several budgets select.
     SeveralBudgets { namespace: String, names: Vec<String> },
     /// A PodDisruptionBudget allows no eviction for now.
     ExhaustedBudget { namespace: String, name: String },
     /// A PodDisruptionBudget requires Pods that no other node can take.
-    BudgetWithoutPlace { namespace: String, name: String },
+    BudgetWithoutPlace { namespace: String, name: String, has_minimum: bool },
     /// No other node can take the Pods of a node.
     NoOtherNode,
     /// A Pod has no controller.
