@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::kube::{ApiError, Client, ObjectPath};
+use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -10,7 +11,10 @@ use super::budgets::Budgets;
 use super::fate::{Fate, Loss, Losses, fate, is_over, losses_of};
 use super::places::{Place, Places};
 use super::{closed_for, is_down, local_volumes, name_of};
-use crate::observed::node_object::is_ready;
+use crate::observed::node_object::{controller, created, is_ready};
+
+/// A Pod that is older, and belongs to no Job, is not expected to end soon.
+const LONGEST_TASK: SignedDuration = SignedDuration::from_hours(1);
 
 /// The drains and removals of a run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -198,17 +202,23 @@ fn of_stranded(node: String, pods: &[String]) -> Option<DrainFinding> {
 }
 
 fn of_loss(pod: &Value, node: Option<&str>, loss: &Loss, losses: Losses) -> Option<DrainFinding> {
-    let ends_by_itself = matches!(pod["spec"]["restartPolicy"].as_str(), Some("Never" | "OnFailure"));
     let (effect, remark) = match node {
         None if losses.allow(loss) => return None,
         None => (DrainEffect::MayBlock, ", and may start on a node before its drain"),
         Some(_) if losses.allow(loss) => (DrainEffect::Loses, ""),
-        Some(_) if ends_by_itself => (DrainEffect::MayBlock, ", and has not ended yet"),
+        Some(_) if ends_by_itself(pod) => (DrainEffect::MayBlock, ", and has not ended yet"),
         Some(_) => (DrainEffect::Blocks, ""),
     };
     let concern = if *loss == Loss::Unmanaged { Concern::Unmanaged } else { Concern::EmptyDir };
     let message = format!("Pod {} {loss}{remark}", name_of(pod));
     Some(DrainFinding { effect, concern, node: node.map(str::to_owned), message })
+}
+
+/// Notebooks and virtual machines have the restart policy of CI runners too, but they run for days.
+fn ends_by_itself(pod: &Value) -> bool {
+    let is_young = created(pod).is_some_and(|it| Timestamp::now().duration_since(it) < LONGEST_TASK);
+    let is_of_job = controller(pod).is_some_and(|owner| owner["kind"] == "Job");
+    matches!(pod["spec"]["restartPolicy"].as_str(), Some("Never" | "OnFailure")) && (is_young || is_of_job)
 }
 
 fn of_volume(volume: &Value, leaving: &BTreeMap<String, String>) -> Option<DrainFinding> {
@@ -290,8 +300,14 @@ mod tests {
         let on = |node: Value| with(with_data("ReplicaSet"), "spec", "nodeName", node);
         let of = |pod: Value| effects(TWO_NODES, &[&pod], &[], Losses::default());
         assert_eq!(of(with_data("")), [Blocks, Blocks]);
-        let restarting = |policy: &str| of(with(with_data("Runner"), "spec", "restartPolicy", json!(policy)));
+        let started = |kind, hours_ago, policy: &str| {
+            let time = Timestamp::now() - SignedDuration::from_hours(hours_ago);
+            let pod = with(with_data(kind), "metadata", "creationTimestamp", json!(time.to_string()));
+            of(with(pod, "spec", "restartPolicy", json!(policy)))
+        };
+        let restarting = |policy| started("Runner", 0, policy);
         assert_eq!(["Never", "OnFailure", "Always"].map(restarting), [[MayBlock], [MayBlock], [Blocks]]);
+        assert_eq!(["Job", "Notebook"].map(|kind| started(kind, 2, "Never")), [[MayBlock], [Blocks]]);
         assert_eq!(of(on(Value::Null)), [MayBlock]);
         assert!([pod("ReplicaSet"), with_data("DaemonSet"), on(json!("w1"))].map(of).concat().is_empty());
         let data = Losses { local_data: true, unmanaged: false };
