@@ -52,10 +52,12 @@ pub fn internal_addresses(node: &Value) -> Vec<String> {
     internal.filter_map(|it| it["address"].as_str().map(str::to_owned)).collect()
 }
 
-/// Whether Pods with this `spec` tolerate the node's lasting taints. Kubernetes itself removes those that stand for a condition.
+/// Whether Pods with this `spec` tolerate the node's lasting taints. Kubernetes and Cilium remove those that stand for a condition.
 pub(crate) fn tolerates(pod: &Value, node: &Value) -> bool {
     let lasts = |taint: &&Value| {
-        taint["effect"] != "PreferNoSchedule" && !text(taint, "key").starts_with("node.kubernetes.io/")
+        let is_condition =
+            ["node.kubernetes.io/", "node.cilium.io/"].iter().any(|it| text(taint, "key").starts_with(it));
+        taint["effect"] != "PreferNoSchedule" && !is_condition
     };
     let is_tolerated = |taint: &Value| {
         pod["tolerations"].as_array().into_iter().flatten().any(|toleration| {

@@ -61,6 +61,9 @@ mod tests {
         assert_eq!(place(json!({ "unschedulable": true }), json!({}), &planned), Place::NotYet);
         assert_eq!(place(tainted(), json!({}), &planned), Place::Never);
         assert_eq!(place(tainted(), json!({ "tolerations": [{ "key": "k" }] }), &planned), Place::Open);
+        let without_agent =
+            json!({ "taints": [{ "key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule" }] });
+        assert_ne!(place(without_agent, json!({}), &planned), Place::Never);
         planned.leaving = ["w1", "w2"].map(str::to_owned).into();
         assert_eq!(place(json!({}), json!({}), &planned), Place::Never);
         planned.after_joins.insert("w1".into());
