@@ -29,10 +29,10 @@ impl<'a> Run<'a> {
         // Nodes that are already down count against `maxUnavailable`, except the workers that these steps repair.
         let is_mended = |name: &&String| workers.iter().any(|step| step.host == **name);
         let down = self.order.plan.down.iter().filter(|name| !is_mended(name)).count();
-        // A patch changes no version, and the drains of control-plane nodes may wait for these workers.
-        let (urgent, workers): (Vec<&Step>, Vec<&Step>) = workers
-            .into_iter()
-            .partition(|step| action == Action::Maintain && self.order.plan.is_out_of_service(step));
+        // A patch changes no version, and `drain.waitFor` may not succeed for a control-plane node without these workers.
+        let mends_first = action == Action::Maintain && !self.fleet.file.drain.wait_for.words.is_empty();
+        let (urgent, workers): (Vec<&Step>, Vec<&Step>) =
+            workers.into_iter().partition(|step| mends_first && self.order.plan.is_out_of_service(step));
         self.roll(urgent, 1);
         self.roll(control_planes, 1);
         self.roll(workers, workers_at_once(self.fleet.file, down));
