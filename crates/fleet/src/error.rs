@@ -114,7 +114,7 @@ pub enum FleetError {
         timeout: GoDuration,
         /// The end of the command's last output.
         reason: String,
-        /// The workers that are not ready, for which the command may have waited.
+        /// The workers that are not ready or drained, for which the command may have waited.
         down: Vec<String>,
     },
     /// The run has finished, but some hosts do not match the cluster file.
@@ -322,8 +322,8 @@ impl Explain for FleetError {
             }
             Self::DrainBlocked { help, .. } => help.clone(),
             Self::WaitTimedOut { down, .. } if !down.is_empty() => format!(
-                "the command may wait for nodes that are down ({}); start or repair them, or raise drain.timeout, and run the command \
-                 again; a patch restarts a dead kubelet without this wait: kubewright cluster patch FILE --hosts {}",
+                "the command may wait for nodes that are down or drained ({}); start or repair them, or raise drain.timeout, and run the command \
+                 again; a patch repairs or uncordons them without this wait: kubewright cluster patch FILE --hosts {}",
                 down.join(", "),
                 down.join(",")
             ),

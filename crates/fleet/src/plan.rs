@@ -228,16 +228,16 @@ impl Plan {
         step.action.needs_bundle() && !self.from_packages.contains(&step.host)
     }
 
-    /// Whether the node of a step is down, or an earlier run has begun to drain it. Other drains may wait for such a node.
-    pub(crate) fn is_out_of_service(&self, step: &Step) -> bool {
-        self.down.contains(&step.host) || self.drains.forecast.begun.contains(&step.host)
+    /// Whether a node is down, or an earlier run has begun to drain it. Other drains may wait for such a node.
+    pub(crate) fn is_out_of_service(&self, node: &String) -> bool {
+        self.down.contains(node) || self.drains.forecast.begun.contains(node)
     }
 
     /// The removals of nodes whose hosts respond. Those that are out of service come first.
     pub(crate) fn removals(&self) -> Vec<&Step> {
         let is_removal = |step: &&Step| matches!(step.action, Action::Remove | Action::FinishRemoval);
         let mut removals: Vec<&Step> = self.steps.iter().filter(is_removal).collect();
-        removals.sort_by_key(|step| (!self.down.contains(&step.host), !self.is_out_of_service(step)));
+        removals.sort_by_key(|step| (!self.down.contains(&step.host), !self.is_out_of_service(&step.host)));
         removals
     }
 

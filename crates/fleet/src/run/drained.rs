@@ -31,8 +31,9 @@ impl<'a> Run<'a> {
         let down = self.order.plan.down.iter().filter(|name| !is_mended(name)).count();
         // A patch changes no version, and `drain.waitFor` may not succeed for a control-plane node without these workers.
         let mends_first = action == Action::Maintain && !self.fleet.file.drain.wait_for.words.is_empty();
-        let (urgent, workers): (Vec<&Step>, Vec<&Step>) =
-            workers.into_iter().partition(|step| mends_first && self.order.plan.is_out_of_service(step));
+        let (urgent, workers): (Vec<&Step>, Vec<&Step>) = workers
+            .into_iter()
+            .partition(|step| mends_first && self.order.plan.is_out_of_service(&step.host));
         self.roll(urgent, 1);
         self.roll(control_planes, 1);
         self.roll(workers, workers_at_once(self.fleet.file, down));
@@ -88,11 +89,12 @@ impl<'a> Run<'a> {
 
     pub(super) fn drain(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
         let is_unmended = |name: &String| {
-            let takes_out = |action: Action| action.drains() || action == Action::Maintain;
-            !self.outcome().done.iter().any(|step| step.host == *name && takes_out(step.action))
+            let mends =
+                |action: Action| action.drains() || matches!(action, Action::Maintain | Action::Uncordon);
+            !self.outcome().done.iter().any(|step| step.host == *name && mends(step.action))
         };
         let workers = self.fleet.file.present(Role::Worker).map(|host| &host.name);
-        let down = workers.filter(|name| self.order.plan.down.contains(*name) && is_unmended(name));
+        let down = workers.filter(|name| self.order.plan.is_out_of_service(name) && is_unmended(name));
         self.fleet.drain(site, member, down.cloned().collect())
     }
 
