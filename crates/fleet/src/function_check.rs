@@ -103,10 +103,12 @@ impl FormerFunction {
         site: Site<'_>,
         member: &Connection,
         way_back: &str,
+        since_control_plane_change: Option<Duration>,
     ) -> Result<(), FleetError> {
         site.begin(CHECKING);
+        let timeout = timeout_of_node(since_control_plane_change);
         let (name, (_, findings)) =
-            (&site.host.name, self.check(member, site.connection, UNCORDONED_TIMEOUT, site.event));
+            (&site.host.name, self.check(member, site.connection, timeout, site.event));
         if findings.errors.is_empty() {
             return self.mark(member, name, None);
         }
@@ -217,12 +219,23 @@ impl Fleet<'_> {
         };
         on_event(node, HostEvent::Batch("checking whether it works since its last change"));
         let site = Site { connection, host, event: &|event| on_event(node, HostEvent::Event(event)) };
-        before.require_node(site, member, "if it cannot be repaired, undo its last change, or replace it")
+        before.require_node(
+            site,
+            member,
+            "if it cannot be repaired, undo its last change, or replace it",
+            None,
+        )
     }
 
     fn connected(&self, names: &[&str]) -> Vec<&Connection> {
         names.iter().filter_map(|name| self.connections.get(*name)).collect()
     }
+}
+
+/// After an API server has restarted, kube-proxy and the kubelets take their time to watch it again, whatever the node's own state is.
+fn timeout_of_node(since_control_plane_change: Option<Duration>) -> Duration {
+    let recovery = since_control_plane_change.map(|elapsed| RECOVERY_TIMEOUT.saturating_sub(elapsed));
+    recovery.unwrap_or_default().max(UNCORDONED_TIMEOUT)
 }
 
 fn faults_of(node: &str, errors: Vec<String>) -> Vec<Fault> {
@@ -260,4 +273,15 @@ fn run_check(
         let _ = member.query(&DeleteTrialPod(pod));
     }
     report
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_gets_longer_while_the_cluster_recovers_from_a_restart_of_an_api_server() {
+        let seconds = |elapsed: Option<u64>| timeout_of_node(elapsed.map(Duration::from_secs)).as_secs();
+        assert_eq!([None, Some(0), Some(50), Some(150), Some(900)].map(seconds), [60, 180, 130, 60, 60]);
+    }
 }

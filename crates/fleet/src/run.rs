@@ -10,6 +10,7 @@ mod kube_proxy;
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Instant;
 
 use host::parallel::in_parallel;
 use lifecycle::agent::facts::HostFacts;
@@ -90,6 +91,8 @@ struct Run<'a> {
     stand_in: Mutex<Option<String>>,
     /// What worked on the nodes before the run.
     former_function: FormerFunction,
+    /// When a drained control-plane node last returned to service.
+    control_plane_changed: Mutex<Option<Instant>>,
 }
 
 impl Fleet<'_> {
@@ -104,6 +107,7 @@ impl Fleet<'_> {
             facts: OnceLock::new(),
             stand_in: Mutex::default(),
             former_function: function::observe_before(self, order),
+            control_plane_changed: Mutex::default(),
         };
         run.check_earlier_changes();
         run.begin();

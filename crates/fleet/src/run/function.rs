@@ -1,10 +1,13 @@
 //! Which nodes of a run are checked for their function, and when.
 
 use std::collections::BTreeSet;
+use std::sync::PoisonError;
+use std::time::Instant;
 
 use super::{Order, Run};
 use crate::FleetError;
 use crate::apply::Site;
+use crate::file::Role;
 use crate::function_check::FormerFunction;
 use crate::hosts::Fleet;
 use crate::plan::{Action, Step};
@@ -69,7 +72,14 @@ impl Run<'_> {
     /// Checks a node that a step has drained, changed and uncordoned.
     pub(super) fn check_node(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
         let (Some(member), Some(way_back)) = (self.member(), way_back(step)) else { return Ok(()) };
-        self.former_function.require_node(site, member, way_back)
+        let elapsed = {
+            let mut changed = self.control_plane_changed.lock().unwrap_or_else(PoisonError::into_inner);
+            if site.host.role == Role::ControlPlane {
+                *changed = Some(Instant::now());
+            }
+            changed.as_ref().map(Instant::elapsed)
+        };
+        self.former_function.require_node(site, member, way_back, elapsed)
     }
 
     /// Checks all nodes, if this run has switched them to another endpoint.
