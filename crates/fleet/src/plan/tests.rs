@@ -465,7 +465,7 @@ fn nodes_of_an_older_version_are_upgraded_the_control_plane_first() {
     let half = HostFacts { api_server: Some("v1.37.0".into()), ..old("cp1", true) };
     check(
         vec![member("w1", false), half, old("cp2", true)],
-        Ok(&[("cp1", UpgradeNode), ("cp2", UpgradeNode)]),
+        Ok(&[("cp1", LoadImages), ("cp2", LoadImages), ("cp1", UpgradeNode), ("cp2", UpgradeNode)]),
     );
     let newer = HostFacts { kubelet: Some("v1.38.0".into()), ..member("w1", false) };
     check(vec![newer, member("cp1", true)], Err(&["a newer version"]));

@@ -304,10 +304,8 @@ impl<'a> View<'a> {
             Versions::Older if self.upgrader.is_some_and(|it| it.name == host.name) => {
                 Ok(vec![download, Action::UpgradeCluster, Action::UpgradeNode])
             }
-            Versions::Older if self.upgrader.is_some() || is_from_packages => {
-                Ok(vec![download, Action::UpgradeNode])
-            }
-            Versions::Older => Ok(vec![Action::UpgradeNode]),
+            // A worker that was off has the new kube-proxy already, and perhaps no registry for its image.
+            Versions::Older => Ok(vec![download, Action::UpgradeNode]),
         }
     }
 

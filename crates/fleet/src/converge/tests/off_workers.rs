@@ -98,7 +98,8 @@ fn all_stages_of_an_upgrade_run_and_the_worker_needs_only_one() {
     let versions = |world: &World| Vec::from_iter(world.cluster.nodes.values().map(|it| it.version.clone()));
     assert_eq!(versions(&world), [VERSION, VERSION, "v1.35.0"]);
     world.switch("w1", true);
-    assert_eq!(world.apply(&Script::default()).reports, [steps(&[("w1", Action::UpgradeNode)])]);
+    let catching_up = steps(&[("w1", Action::LoadImages), ("w1", Action::UpgradeNode)]);
+    assert_eq!(world.apply(&Script::default()).reports, [catching_up]);
     assert_eq!(versions(&world), [VERSION; 3]);
 }
 
