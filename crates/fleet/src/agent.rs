@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use host::failed_reads::AfterFailedRead;
 use kubeadm::{Context, Event, Reporter};
-use lifecycle::agent::uploads;
-use lifecycle::protocol::{Agent, Refusal, Request, wire};
+use lifecycle::etcd::restore_notes::RestoreNotes;
+use lifecycle::protocol::{Agent, Refusal, Request, uploads, wire};
 use lifecycle::settings::shared_settings::requests::EndKubeProxyTrial;
 use serde_json::Value;
 use tokio::sync::mpsc;
@@ -62,7 +62,7 @@ pub async fn serve(context: Context<'_>, requests: impl Read + Send + 'static, s
             say(&format!("{}\n", wire::render_answer(&answer(&mut agent, &whole).await)));
         }
     }
-    if agent.has_host_lock() {
+    if agent.has_host_lock() && !RestoreNotes::observe(agent.context).needs_uploads() {
         // If this fails, the end of the next run removes them.
         let _ = uploads::remove_unused(agent.context);
     }

@@ -14,6 +14,7 @@ pub mod lease;
 mod object;
 mod pages;
 mod patience;
+pub mod quantity;
 mod reader;
 mod retry;
 mod served;

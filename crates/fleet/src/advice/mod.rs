@@ -8,7 +8,7 @@ mod mentions;
 mod table;
 
 use host::ShellWord;
-use lifecycle::agent::uploads;
+use lifecycle::protocol::uploads;
 use serde_json::Value;
 
 pub use mentions::{BareFlag, bare_flags};

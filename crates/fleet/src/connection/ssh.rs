@@ -13,7 +13,7 @@ use host::ShellWord;
 use kubeadm::actions::etcd::space::SpaceError;
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::agent::requests::ObserveFacts;
-use lifecycle::agent::uploads::{DIRECTORY, PROGRAM_PREFIX};
+use lifecycle::protocol::uploads::{DIRECTORY, PROGRAM_PREFIX};
 use lifecycle::protocol::{Request, wire};
 
 use super::commands::LIVENESS_CHECK_INTERVAL;

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use host::ShellWord;
 use lifecycle::agent::requests::PrepareUpload;
-use lifecycle::agent::uploads::DIRECTORY;
+use lifecycle::protocol::uploads::DIRECTORY;
 
 use super::commands::{COMMAND_SILENCE_TIMEOUT, LIVENESS_CHECK_INTERVAL};
 use super::receive::receive_file;

@@ -5,4 +5,3 @@ pub mod host_lock;
 mod lost;
 pub mod reach;
 pub mod requests;
-pub mod uploads;

@@ -16,8 +16,8 @@ use super::facts::HostFacts;
 use super::host_lock::{Turn, lock_host, reserve_cluster};
 use super::lost::forget_lost;
 use super::reach::{Port, Reach, Target, listen, reach};
-use super::uploads::{self, PROGRAM_PREFIX};
 use crate::endpoint::kubeconfig_for_others;
+use crate::protocol::uploads::{self, PROGRAM_PREFIX};
 use crate::protocol::{Agent, Invitation, Refusal, Request, SHORT_TIMEOUT};
 
 /// Stands in for the new holder of a lost cluster lock, whose name is not known.

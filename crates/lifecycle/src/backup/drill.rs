@@ -18,10 +18,8 @@ use super::folder::{Finding, Mark, is_young, put_mark};
 use super::notes::{BackupNote, Seen};
 use super::proof::{Flaw, check_cluster};
 use super::settings::read_key;
-use super::{
-    BackupError, Catalog, Copy, Destination, Folder, Occasion, cluster_uid, disk_thresholds, fetch,
-    unnamed_keys,
-};
+use super::{BackupError, Catalog, Copy, Destination, Folder, Occasion, cluster_uid, fetch, unnamed_keys};
+use crate::etcd::disk_thresholds;
 use crate::etcd::restore::{BackupContents, EmptyHostPlan, RestoreError, require_readable, room};
 use crate::etcd::snapshot::Kept;
 use crate::sandbox::{Census, Data, PROGRAMS_ROOM, Sandbox, Trial, Verdict};

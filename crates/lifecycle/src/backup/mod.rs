@@ -13,7 +13,6 @@
 
 mod catalog;
 mod delete;
-pub(crate) mod disk_thresholds;
 mod drill;
 mod error;
 mod folder;

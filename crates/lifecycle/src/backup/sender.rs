@@ -29,7 +29,8 @@ use super::folder::{Finding, Mark, STATE_DIGITS, put_mark};
 use super::notes::{BackupNote, Seen};
 use super::outbox::Outbox;
 use super::proof::{Flaw, Proof, ProvenBackup};
-use super::{BackupError, Copy, Folder, Schedule, cluster_uid, disk_thresholds};
+use super::{BackupError, Copy, Folder, Schedule, cluster_uid};
+use crate::etcd::disk_thresholds;
 use crate::etcd::snapshot::{Kept, SaveError, SealError, sealed};
 
 const LOCK: &str = "/run/kubewright-backup.lock";

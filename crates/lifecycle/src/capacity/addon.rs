@@ -6,7 +6,7 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use serde_json::{Value, json};
 
 use super::settings::{Field, Setting, Target};
-use crate::status::quantity::thousandths;
+use cluster::kube::quantity::thousandths;
 
 /// The replicas and the memory limit with which `init` installs CoreDNS.
 const STOCK_DNS: (u64, u64) = (2, 170 << 20);

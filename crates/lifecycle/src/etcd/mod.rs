@@ -5,6 +5,7 @@
 pub mod create;
 mod create_error;
 pub mod defrag;
+pub(crate) mod disk_thresholds;
 mod events;
 mod failing_member;
 pub(crate) mod hosts;

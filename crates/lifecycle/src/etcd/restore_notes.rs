@@ -101,6 +101,11 @@ pub const TWIN_WORKLOADS_START: &str = "This is no practice run: all workloads s
     the original's Secrets, and can act on its databases, DNS zones and volumes.";
 
 impl RestoreNotes {
+    /// Whether a restore waits to replace this host's data. The other members may be halted, so its uploads must stay.
+    pub fn needs_uploads(&self) -> bool {
+        self.record.is_some() && !self.is_replaced
+    }
+
     /// Reads the notes of this host.
     pub fn observe(context: Context<'_>) -> Self {
         let is_halted = Note::Halted.of(context).exists(context.host);

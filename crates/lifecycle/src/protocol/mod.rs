@@ -6,6 +6,7 @@
 
 mod agent;
 mod invitations;
+pub mod uploads;
 pub mod wire;
 
 use std::time::Duration;

@@ -14,7 +14,7 @@ use kubeadm::observed::node_object::{
 };
 use serde_json::Value;
 
-use super::quantity::thousandths;
+use cluster::kube::quantity::thousandths;
 
 /// Node conditions that should be false, each with its message.
 const PRESSURES: [(&str, &str); 4] = [

@@ -3,7 +3,6 @@
 
 pub mod history;
 mod members;
-pub(crate) mod quantity;
 mod this_host;
 
 use std::path::PathBuf;

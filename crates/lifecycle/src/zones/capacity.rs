@@ -4,7 +4,7 @@ use std::iter::Sum;
 
 use serde_json::Value;
 
-use crate::status::quantity::thousandths;
+use cluster::kube::quantity::thousandths;
 
 /// The allocatable resources of one or more nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

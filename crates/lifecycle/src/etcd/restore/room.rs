@@ -6,8 +6,8 @@ use host::{Diagnostic, Observe};
 use kubeadm::actions::etcd::space::{self, SpaceError};
 
 use super::uploaded;
-use crate::agent::uploads;
-use crate::backup::disk_thresholds;
+use crate::etcd::disk_thresholds;
+use crate::protocol::uploads;
 
 /// Checks the room for new data beside the data directory. An encrypted snapshot is decrypted there first.
 pub(super) fn require_for_rebuild(

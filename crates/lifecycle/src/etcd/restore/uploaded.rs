@@ -4,7 +4,7 @@ use std::path::Path;
 
 use host::{Host, HostError, Observe};
 
-use crate::agent::uploads::{DIRECTORY, remove_files};
+use crate::protocol::uploads::{DIRECTORY, remove_files};
 
 /// The name of the uploaded backup.
 pub const BACKUP: &str = "copy.tar.age";

@@ -12,7 +12,7 @@ use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::kubelet_settings::{self, KubeletSettings};
 use serde_json::Value;
 
-use crate::status::quantity::thousandths;
+use cluster::kube::quantity::thousandths;
 
 const NODE_SIGNAL: &str = "nodefs.available";
 const IMAGE_SIGNAL: &str = "imagefs.available";

@@ -1,11 +1,11 @@
 //! Quantities such as `170Mi` and `3920m` as numbers.
 
-use cluster::api::schema::canonical_quantity;
-use cluster::artifacts::addons::sizes;
+use crate::api::schema::canonical_quantity;
+use crate::artifacts::addons::sizes;
 use serde_json::Value;
 
 /// A quantity in thousandths; 0 if it is absent or invalid.
-pub(crate) fn thousandths(quantity: &Value) -> u64 {
+pub fn thousandths(quantity: &Value) -> u64 {
     let text = quantity.as_str().map_or_else(|| quantity.to_string(), str::to_owned);
     let amount = canonical_quantity(&text).ok().as_deref().and_then(sizes::thousandths);
     amount.and_then(|amount| amount.try_into().ok()).unwrap_or_default()

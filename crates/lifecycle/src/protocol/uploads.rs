@@ -7,15 +7,13 @@ use kubeadm::Context;
 use kubeadm::actions::etcd::space::{self, SpaceError};
 use kubeadm::context::lock;
 
-use crate::etcd::restore_notes::RestoreNotes;
-
 /// The directory for uploads. Until a file is complete, its name ends with a dot and the ID of the receiving process.
 pub const DIRECTORY: &str = "/var/lib/kubewright/fleet";
 /// The name of an uploaded build of this program is this, followed by its digest.
 pub const PROGRAM_PREFIX: &str = "kubewright-";
 
 /// Removes a former file of this name and its partial copies, and checks that `bytes` then fit.
-pub(super) fn prepare(host: &dyn Host, name: &str, bytes: u64) -> Result<(), SpaceError> {
+pub(crate) fn prepare(host: &dyn Host, name: &str, bytes: u64) -> Result<(), SpaceError> {
     let is_partial = |found: &str| {
         found.rsplit_once('.').is_some_and(|(stem, process)| stem == name && process.parse::<u32>().is_ok())
     };
@@ -31,11 +29,9 @@ pub(crate) fn require_room(host: &dyn Observe, bytes: u64) -> Result<(), SpaceEr
 
 /// Removes what a run has left, however it has ended. Only the holder of the agent's host lock may call this.
 ///
-/// A command that has outlived its run may still read the files. While a restore waits to replace this host's data, the other
-/// members may be halted, so the run that resumes should not have to upload again. In both cases, the end of the next run removes them.
+/// A command that has outlived its run may still read the files. The end of the next run removes them then.
 pub fn remove_unused(context: Context<'_>) -> Result<(), HostError> {
-    let restore = RestoreNotes::observe(context);
-    if lock::under_way(context.host).is_some() || restore.record.is_some() && !restore.is_replaced {
+    if lock::under_way(context.host).is_some() {
         return Ok(());
     }
     remove_files(context.host, |name| !name.starts_with(PROGRAM_PREFIX))
