@@ -282,6 +282,6 @@ mod tests {
     #[test]
     fn a_node_gets_longer_while_the_cluster_recovers_from_a_restart_of_an_api_server() {
         let seconds = |elapsed: Option<u64>| timeout_of_node(elapsed.map(Duration::from_secs)).as_secs();
-        assert_eq!([None, Some(0), Some(50), Some(150), Some(900)].map(seconds), [60, 180, 130, 60, 60]);
+        assert_eq!([None, Some(0), Some(50), Some(270), Some(900)].map(seconds), [60, 300, 250, 60, 60]);
     }
 }

@@ -36,8 +36,8 @@ pub const ATTEMPT_INTERVAL: Duration = Duration::from_millis(300);
 /// The timeout for a node that is expected to work already.
 pub const STEADY_TIMEOUT: Duration = Duration::from_secs(20);
 /// The timeout after the control plane was stopped. A kubelet then waits for up to a minute before it watches Pods again, and as long
-/// again before it lists them.
-pub const RECOVERY_TIMEOUT: Duration = Duration::from_mins(3);
+/// again before it lists them. After several stops in a row, a healthy cluster needs nearly three minutes.
+pub const RECOVERY_TIMEOUT: Duration = Duration::from_mins(5);
 /// The timeout for a probe that a network policy may deny, unless it has worked before.
 const DENIED_TIMEOUT: Duration = Duration::from_secs(5);
 
