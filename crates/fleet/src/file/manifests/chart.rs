@@ -4,14 +4,12 @@ use std::path::Path;
 
 use host::diagnostic::Fault;
 use host::{Observe, Secret};
-use kubeadm::config::user_file;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use super::source::{files_below, hexadecimal, unreadable};
 use crate::file::described::Described;
-use crate::file::named_file::NamedFile;
 
 /// A chart, as Helm's commands take it.
 #[derive(Clone, Debug, Deserialize)]
@@ -78,43 +76,8 @@ impl Chart {
             self.arguments = vec!["--".into(), path.display().to_string()];
             hexadecimal(&digest.finalize())
         };
-        self.values = Secret::new(values.to_string());
+        self.values = Secret::new(super::values::render(&values));
         self.inputs = Secret::new(format!("{identity} {values}"));
         Ok(())
-    }
-}
-
-/// Reads and merges files of values.
-pub(super) fn read_values(
-    files: &mut [NamedFile],
-    beside: &Path,
-    host: &dyn Observe,
-) -> Result<Value, Vec<Fault>> {
-    let mut values = json!({});
-    for file in files {
-        file.read(host, beside).map_err(|fault| vec![fault])?;
-        let text = user_file::text(&file.path, file.content.expose()).map_err(|fault| vec![fault])?;
-        let documents = user_file::documents(&file.path, &text).map_err(|fault| vec![fault])?;
-        let duplicates = user_file::duplicates(&file.path, &documents);
-        if !duplicates.is_empty() {
-            return Err(duplicates);
-        }
-        for document in documents.iter().map(|document| document.root.to_json()) {
-            if !document.is_object() {
-                return Err(vec![file.fault("values must be a map".into())]);
-            }
-            merge(&mut values, &document);
-        }
-    }
-    Ok(values)
-}
-
-/// Merges values as Helm does: maps key by key, and anything else as a whole.
-pub(super) fn merge(values: &mut Value, later: &Value) {
-    match (values, later) {
-        (Value::Object(values), Value::Object(later)) => {
-            later.iter().for_each(|(key, value)| merge(values.entry(key).or_insert(Value::Null), value))
-        }
-        (values, later) => values.clone_from(later),
     }
 }

@@ -2,6 +2,7 @@
 
 mod chart;
 mod source;
+mod values;
 
 use std::path::Path;
 use std::time::Duration;
@@ -204,8 +205,8 @@ impl ManifestEntry {
             source.read(path, host, (download, self.sha256.as_deref()))?;
         }
         if let Some(chart) = &mut self.chart {
-            let mut values = chart::read_values(&mut self.values_files, path, host)?;
-            self.values.iter().for_each(|own| chart::merge(&mut values, own));
+            let mut values = values::read(&mut self.values_files, path, host)?;
+            self.values.iter().for_each(|own| values::merge(&mut values, own));
             chart
                 .read(path, host, [self.repository.as_deref(), self.version.as_deref()], values)
                 .map_err(|fault| vec![fault])?;
