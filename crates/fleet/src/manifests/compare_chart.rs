@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::compare::{Comparison, of_field, of_outcome};
 use super::fault;
 use super::helm::{HelmError, Release, is_available};
+use super::provided_kinds::ProvidedKinds;
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::drift::Difference;
@@ -82,7 +83,7 @@ impl<'a> Comparison<'a> {
         state: Option<&ReleaseState>,
     ) -> Option<Vec<Value>> {
         let release = Release::of(entry);
-        let template = || release.template(chart, &self.file.kubernetes_version);
+        let template = || release.template(chart, &self.file.kubernetes_version, &ProvidedKinds::default());
         let defines_kinds = |objects: &Vec<Value>| objects.iter().any(|object| object["kind"] == DEFINITION);
         let rendered = match self.member.filter(|_| !state.is_some_and(ReleaseState::is_pending)) {
             None => template(),

@@ -9,6 +9,7 @@ use kubeadm::config::object_file;
 use lifecycle::addons::manifests::{Objects, ReleaseState, release_labels, without_secrets};
 use serde_json::Value;
 
+use super::provided_kinds::ProvidedKinds;
 use crate::api_access::with_kubeconfig;
 use crate::connection::Connection;
 use crate::file::{Chart, ManifestEntry};
@@ -47,6 +48,15 @@ impl HelmError {
     }
 }
 
+/// The objects in the directories `crds` of a chart and of its enabled subcharts.
+pub(super) struct ChartDefinitions {
+    pub objects: Vec<Value>,
+    /// A whole shell command without secrets, including its `kubectl apply --server-side --force-conflicts`, that updates
+    /// these objects. `helm show crds` would not do: it also prints those of disabled subcharts, Helm 3 joins the files
+    /// without a separator, and Helm 4 prints lines about the download among them.
+    pub update_command: String,
+}
+
 /// A Helm release.
 #[derive(Clone, Copy)]
 pub(super) struct Release<'a> {
@@ -60,12 +70,29 @@ impl<'a> Release<'a> {
     }
 
     /// Renders a chart without a cluster, with the definitions that it installs first.
-    pub fn template(self, chart: &Chart, kubernetes_version: &str) -> Result<Vec<Value>, HelmError> {
+    pub fn template(
+        self,
+        chart: &Chart,
+        kubernetes_version: &str,
+        provided: &ProvidedKinds,
+    ) -> Result<Vec<Value>, HelmError> {
         let version = format!("--kube-version={kubernetes_version}");
-        objects(&run(
-            self.command(&["template", "--include-crds", "--skip-tests", &version], Some(chart)),
-            Some(chart),
-        )?)
+        let kinds: Vec<String> = provided.names().map(|name| format!("--api-versions={name}")).collect();
+        let mut words = vec!["template", "--include-crds", "--skip-tests", &version];
+        words.extend(kinds.iter().map(String::as_str));
+        objects(&run(self.command(&words, Some(chart)), Some(chart))?)
+    }
+
+    /// What Helm installs from the directories `crds` of a chart and of its enabled subcharts, and never updates.
+    pub fn definitions(self, chart: &Chart, kubernetes_version: &str) -> Result<ChartDefinitions, HelmError> {
+        let version = format!("--kube-version={kubernetes_version}");
+        let render =
+            |flag| objects(&run(self.command(&["template", flag, &version], Some(chart)), Some(chart))?);
+        let (mut objects, templates) = (render("--include-crds=true")?, render("--include-crds=false")?);
+        objects.truncate(objects.len().saturating_sub(templates.len()));
+        let update_command =
+            "helm show crds CHART | kubectl apply --server-side --force-conflicts -f -".into();
+        Ok(ChartDefinitions { objects, update_command })
     }
 
     /// Renders a chart as an upgrade or installation in this cluster would.
@@ -105,7 +132,7 @@ impl<'a> Release<'a> {
         Objects { all, namespace: self.namespace.into(), is_of_release: true }
     }
 
-    /// Installs or upgrades the release, and waits until it is ready.
+    /// Installs or upgrades the release. Helm waits only for its hooks.
     pub fn deploy(
         self,
         member: &Connection,
@@ -117,16 +144,7 @@ impl<'a> Release<'a> {
             format!("--labels={}", release_labels(present, chart.inputs.expose())),
             format!("--timeout={}ms", timeout.as_millis()),
         );
-        let words = [
-            "upgrade",
-            "--install",
-            "--reset-values",
-            "--create-namespace",
-            "--wait",
-            "--wait-for-jobs",
-            &labels,
-            &timeout,
-        ];
+        let words = ["upgrade", "--install", "--reset-values", "--create-namespace", &labels, &timeout];
         // Helm 4 would apply on the server's side, and fail on a field that somebody has edited. Helm 3 does not know the flag.
         let is_third = run(helm(&["version", "--short"]), None)?.trim_start_matches('v').starts_with("3.");
         let words: Vec<&str> =
@@ -134,10 +152,9 @@ impl<'a> Release<'a> {
         self.run_in(member, &words, Some(chart)).map(drop)
     }
 
-    /// Uninstalls the release, and waits until its objects are gone.
+    /// Uninstalls the release. Helm waits only for its hooks.
     pub fn uninstall(self, member: &Connection, timeout: Duration) -> Result<(), HelmError> {
-        self.run_in(member, &["uninstall", "--wait", &format!("--timeout={}ms", timeout.as_millis())], None)
-            .map(drop)
+        self.run_in(member, &["uninstall", &format!("--timeout={}ms", timeout.as_millis())], None).map(drop)
     }
 
     fn command(self, words: &[&str], chart: Option<&Chart>) -> Command {

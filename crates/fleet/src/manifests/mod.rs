@@ -9,8 +9,8 @@ mod compare;
 mod compare_chart;
 mod dropped;
 mod helm;
-
-use std::collections::BTreeSet;
+mod images;
+mod provided_kinds;
 
 use host::diagnostic::Fault;
 use lifecycle::addons::manifests::requests::{IdentifyObjects, ObserveRelease};
@@ -21,7 +21,6 @@ use sha2::{Digest, Sha256};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::drift::Difference;
-use crate::file::{ClusterFile, State};
 use crate::plan::{Action, Note};
 use helm::Release;
 
@@ -64,31 +63,6 @@ impl Connection {
 
     fn observe_release(&self, release: Release<'_>) -> Result<Option<ReleaseState>, FleetError> {
         self.query(&ObserveRelease { entry: release.name.into(), namespace: release.namespace.into() })
-    }
-}
-
-impl ClusterFile {
-    /// The images that the Pods of all entries name. Charts are rendered on this machine.
-    pub fn images_of_manifests(&self) -> Result<BTreeSet<String>, FleetError> {
-        let mut images = BTreeSet::new();
-        for entry in
-            self.manifest_entries().unwrap_or_default().iter().filter(|entry| entry.state == State::Present)
-        {
-            let rendered = entry
-                .chart
-                .as_ref()
-                .map(|chart| Release::of(entry).template(chart, &self.kubernetes_version))
-                .transpose();
-            let rendered = rendered.map_err(|error| FleetError::Manifests {
-                faults: vec![fault(&entry.name, error.reason())],
-            })?;
-            entry
-                .objects()
-                .iter()
-                .chain(rendered.iter().flatten())
-                .for_each(|object| kubeadm::config::object_file::add_images(object, &mut images));
-        }
-        Ok(images)
     }
 }
 

@@ -33,6 +33,7 @@ network: flannel
 #   version: 3.13.0
 #   valuesFiles: [metrics-server.yaml]
 #   values: {replicas: 2}
+#   wait: false
 
 # Sizes of CoreDNS, kube-proxy, or any other Deployment or DaemonSet. What an autoscaler or a person has set stays.
 addons: []

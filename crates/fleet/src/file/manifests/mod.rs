@@ -66,6 +66,10 @@ described! {
         #[changes(Rolling, "A release cannot move; remove it first.")]
         #[serde(default)]
         pub namespace: Option<String>,
+        /// With false, the run does not wait until the entry's objects are ready. By default, true.
+        #[changes(ThisRun)]
+        #[serde(default)]
+        pub wait: Option<bool>,
         /// How long the objects may take to become ready, or to be deleted. By default, 5m.
         #[changes(ThisRun)]
         #[serde(default)]
@@ -110,6 +114,11 @@ impl ManifestEntry {
     /// The timeout of an entry, which the file may no longer have.
     pub(crate) fn timeout_of(entry: Option<&Self>) -> Duration {
         entry.and_then(|entry| entry.timeout).map_or(DEFAULT_TIMEOUT, |timeout| timeout.or_zero())
+    }
+
+    /// Whether a run waits until the objects of an entry are ready. The file may no longer have the entry.
+    pub(crate) fn waits(entry: Option<&Self>) -> bool {
+        entry.and_then(|entry| entry.wait).unwrap_or(true)
     }
 
     /// The objects of an entry that is not a chart.
