@@ -2,8 +2,8 @@
 //!
 //! Corresponds to `allowedAliasRatio` of go-yaml v2.
 
+use crate::budget::Budget;
 use crate::node::{Node, Value};
-use crate::parse::MAX_BYTES;
 
 /// Up to this many values, nearly all may come from aliases. Above it, the allowed share shrinks.
 const FULL_SHARE_UP_TO: f64 = 400_000.0;
@@ -14,10 +14,6 @@ const LEAST_SHARE: f64 = 0.10;
 
 /// The most anchored values that are kept for aliases. DIFFERS: go-yaml shares them and needs no limit.
 const MOST_KEPT: u64 = 400_000;
-
-/// The most bytes of text that are copied for aliases. DIFFERS: go-yaml shares these too, but converting to
-/// JSON then copies them until memory runs out.
-const MOST_COPIED: usize = 4 * MAX_BYTES;
 
 /// Counts the values that go-yaml visits to decode a document.
 #[derive(Default)]
@@ -47,9 +43,20 @@ impl Visits {
     }
 
     /// Counts the text of a value that is about to be copied, and returns whether the total is within the limit.
-    pub(crate) fn may_copy(&mut self, node: &Node) -> bool {
+    pub(crate) fn may_copy(&mut self, node: &Node, budget: &Budget) -> bool {
         self.copied = self.copied.saturating_add(text_of(node));
-        self.copied <= MOST_COPIED
+        self.copied <= budget.copied_bytes
+    }
+
+    /// Whether the document so far has more keys and values than the budget allows.
+    pub(crate) fn exceed(&self, budget: &Budget) -> bool {
+        self.total > budget.nodes
+    }
+
+    /// Pays for a complete document.
+    pub(crate) fn pay(&self, budget: &mut Budget) {
+        budget.nodes = budget.nodes.saturating_sub(self.total);
+        budget.copied_bytes = budget.copied_bytes.saturating_sub(self.copied);
     }
 
     /// Whether aliases account for more than go-yaml allows.

@@ -6,14 +6,15 @@
 
 use std::collections::HashMap;
 
-use granit_parser::{Event, Marker, Parser, ScalarStyle, ScanError, StrInput, StructureStyle, Tag};
+use granit_parser::{Event, Marker, Options, Parser, ScalarStyle, ScanError, StrInput, StructureStyle, Tag};
 
 use crate::aliasing::Visits;
+use crate::budget::Budget;
 use crate::error::ParseError;
-use crate::mapping::{MapKey, MappingBuilder};
+use crate::mapping::{MapKey, MappingBuilder, Origin};
 use crate::node::{Entry, Node, Span, Value};
 use crate::number::Integer;
-use crate::parse::DuplicateKey;
+use crate::parse::{DuplicateKey, MAX_BYTES};
 use crate::path::Path;
 use crate::resolve::{CORE_PREFIX, Scalar, TagError, resolve_plain, resolve_tagged};
 use crate::{go_text, syntax};
@@ -48,21 +49,27 @@ pub(crate) struct Builder<'text> {
     /// The brackets that are open.
     brackets: Vec<char>,
     visits: Visits,
+    budget: &'text mut Budget,
     duplicates: Vec<DuplicateKey>,
+    /// The bytes in the paths of `duplicates`: of those that override no merged key, and of those that do.
+    path_bytes: (usize, usize),
     /// The first error in a value. It is reported at the end, because a syntax error anywhere takes precedence.
     refused: Option<ParseError>,
 }
 
+pub(crate) fn parser_options() -> Options {
+    granit_parser::options! {
+        emit_comments: false,
+        emit_anchor_events: true,
+        flow_nesting_limit: MAX_DEPTH,
+        block_nesting_limit: MAX_DEPTH,
+    }
+}
+
 impl<'text> Builder<'text> {
-    pub(crate) fn new(text: &'text str, first_line: usize) -> Self {
-        let options = granit_parser::options! {
-            emit_comments: false,
-            emit_anchor_events: true,
-            flow_nesting_limit: MAX_DEPTH,
-            block_nesting_limit: MAX_DEPTH,
-        };
+    pub(crate) fn new(text: &'text str, first_line: usize, budget: &'text mut Budget) -> Self {
         Self {
-            events: Parser::new_from_str_with_options(text, options),
+            events: Parser::new_from_str_with_options(text, parser_options()),
             text,
             first_line,
             anchors: HashMap::new(),
@@ -70,7 +77,9 @@ impl<'text> Builder<'text> {
             depth: 0,
             brackets: Vec::new(),
             visits: Visits::default(),
+            budget,
             duplicates: Vec::new(),
+            path_bytes: (0, 0),
             refused: None,
         }
     }
@@ -95,6 +104,7 @@ impl<'text> Builder<'text> {
         if self.visits.are_excessive() {
             self.refuse(ParseError::ExcessiveAliasing { span: start });
         }
+        self.visits.pay(self.budget);
         match self.refused {
             Some(refused) => Err(refused),
             None => Ok((root.unwrap_or(Node { value: Value::Null, span: start }), self.duplicates)),
@@ -149,10 +159,13 @@ impl<'text> Builder<'text> {
             // The parser emits no other event where a value is expected.
             _ => self.built(Value::Null, mark, 0, 0),
         };
+        if self.visits.exceed(self.budget) {
+            return Err(self.refused.take().unwrap_or(ParseError::TooManyNodes { span: self.span(mark) }));
+        }
         built.line = built.line.min(start_line);
         if anchor != 0 {
             self.visits.count_kept(built.visits);
-            if self.visits.are_excessive() || !self.visits.may_copy(&built.node) {
+            if self.visits.are_excessive() || !self.visits.may_copy(&built.node, self.budget) {
                 self.refuse(ParseError::ExcessiveAliasing { span: built.node.span });
             } else {
                 self.anchors.insert(anchor, built.clone());
@@ -227,7 +240,7 @@ impl<'text> Builder<'text> {
             match map_key {
                 Ok(map_key) => {
                     let entry = Entry { key: map_key.name(), key_span: key.node.span, value: value.node };
-                    self.insert(map_key, entry, value.line, &mut entries);
+                    self.insert(map_key, entry, value.line, Origin::Written, &mut entries);
                 }
                 Err(found) => {
                     let go_key = go_text::go_syntax(&key.node.value);
@@ -266,18 +279,29 @@ impl<'text> Builder<'text> {
             for entry in entries {
                 let key = keys.next().unwrap_or_else(|| MapKey::Text(entry.key.clone()));
                 let line = entry.value.span.line + 1 - self.first_line;
-                self.insert(key, entry, line, into);
+                self.insert(key, entry, line, Origin::Merged, into);
             }
         }
         Ok(cost)
     }
 
-    fn insert(&mut self, key: MapKey, entry: Entry, value_line: usize, into: &mut MappingBuilder) {
-        let path = self.path.to_field(&entry.key);
+    fn insert(
+        &mut self,
+        key: MapKey,
+        entry: Entry,
+        value_line: usize,
+        origin: Origin,
+        into: &mut MappingBuilder,
+    ) {
         let span = entry.key_span;
-        let go_key = key.to_go_syntax();
-        if let Some(first) = into.insert(key, entry) {
-            self.duplicates.push(DuplicateKey { path, span, first, go_key, value_line });
+        let Some((key, first, earlier_origin)) = into.insert(key, entry, origin) else { return };
+        let overrides_merged = earlier_origin == Origin::Merged;
+        let path_bytes = if overrides_merged { &mut self.path_bytes.1 } else { &mut self.path_bytes.0 };
+        // The paths of many duplicates below one long key would fill the memory.
+        if *path_bytes < MAX_BYTES {
+            let (path, go_key) = (self.path.to_field(&key.name()), key.to_go_syntax());
+            *path_bytes += path.len();
+            self.duplicates.push(DuplicateKey { path, span, first, go_key, value_line, overrides_merged });
         }
     }
 
@@ -299,7 +323,7 @@ impl<'text> Builder<'text> {
         if self.refused.is_none()
             && let Some(target) = self.anchors.get(&id)
         {
-            if self.visits.may_copy(&target.node) {
+            if self.visits.may_copy(&target.node, self.budget) {
                 built.node = target.node.clone();
                 built.keys.clone_from(&target.keys);
             } else {

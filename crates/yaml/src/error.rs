@@ -4,9 +4,9 @@
 
 use std::fmt;
 
+use crate::budget::MAX_NODES;
 use crate::builder::MAX_DEPTH;
 use crate::node::Span;
-use crate::parse::MAX_BYTES;
 
 /// What go-yaml says about bad syntax.
 #[derive(Clone, Debug, PartialEq)]
@@ -89,9 +89,12 @@ pub enum ParseError {
     /// Lists and mappings are nested too deeply.
     #[error("{span}: values are nested more than {MAX_DEPTH} levels deep")]
     TooDeep { span: Span },
+    /// The values would take too much memory.
+    #[error("{span}: up to here there are more than {MAX_NODES} keys and values, which is the limit")]
+    TooManyNodes { span: Span },
     /// The text is too large.
-    #[error("the text has {bytes} bytes, at most {MAX_BYTES} are read")]
-    TooLarge { bytes: usize },
+    #[error("the text has {bytes} bytes, and the limit is {} MiB", limit >> 20)]
+    TooLarge { bytes: usize, limit: usize },
 }
 
 impl ParseError {
@@ -110,6 +113,7 @@ impl ParseError {
             | Self::Key { span, .. }
             | Self::NotJson { span, .. }
             | Self::ExcessiveAliasing { span }
+            | Self::TooManyNodes { span }
             | Self::TooDeep { span } => Some(*span),
             Self::TooLarge { .. } => None,
         }

@@ -36,7 +36,7 @@ impl ParseError {
             Self::NotJson { value, .. } => format!("json: unsupported value: {value}"),
             Self::ExcessiveAliasing { .. } => "yaml: document contains excessive aliasing".to_owned(),
             Self::TooDeep { .. } => format!("yaml: exceeded max depth of {MAX_DEPTH}"),
-            Self::TooLarge { .. } => self.to_string(),
+            Self::TooManyNodes { .. } | Self::TooLarge { .. } => self.to_string(),
         };
         format!("error converting YAML to JSON: {problem}")
     }

@@ -49,35 +49,49 @@ impl MapKey {
     }
 }
 
+/// How an entry has come into its mapping.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Origin {
+    Written,
+    /// Through the key `<<`.
+    Merged,
+}
+
 /// The entries so far.
 #[derive(Default)]
 pub(crate) struct MappingBuilder {
     entries: Vec<Entry>,
     /// The keys of `entries` before they were converted to strings.
     keys: Vec<MapKey>,
-    positions: HashMap<String, usize>,
+    positions: HashMap<String, (usize, Origin)>,
 }
 
 impl MappingBuilder {
-    /// Adds an entry. An existing key keeps its position and takes the new value. Returns the position of the
-    /// earlier key, unless the two keys have different types, in which case kubeadm does not notice the
+    /// Adds an entry. An existing key keeps its position and takes the new value. Returns the earlier key with its
+    /// position and origin, unless the two keys have different types, in which case kubeadm does not notice the
     /// duplicate.
-    pub(crate) fn insert(&mut self, key: MapKey, entry: Entry) -> Option<Span> {
-        let Some(&position) = self.positions.get(&entry.key) else {
-            self.positions.insert(entry.key.clone(), self.entries.len());
+    pub(crate) fn insert(
+        &mut self,
+        key: MapKey,
+        entry: Entry,
+        origin: Origin,
+    ) -> Option<(MapKey, Span, Origin)> {
+        let Some((position, known_origin)) = self.positions.get_mut(&entry.key) else {
+            self.positions.insert(entry.key.clone(), (self.entries.len(), origin));
             self.entries.push(entry);
             self.keys.push(key);
             return None;
         };
-        let first = std::mem::replace(self.entries.get_mut(position)?, entry).key_span;
-        let known = self.keys.get_mut(position)?;
+        let first = std::mem::replace(self.entries.get_mut(*position)?, entry).key_span;
+        let known = self.keys.get_mut(*position)?;
         let same = *known == key;
-        *known = key;
-        same.then_some(first)
+        let earlier = (std::mem::replace(known, key), first, std::mem::replace(known_origin, origin));
+        same.then_some(earlier)
     }
 
     /// Returns the entries and their original keys.
-    pub(crate) fn finish(self) -> (Vec<Entry>, Vec<MapKey>) {
+    pub(crate) fn finish(mut self) -> (Vec<Entry>, Vec<MapKey>) {
+        self.entries.shrink_to_fit();
         (self.entries, self.keys)
     }
 }

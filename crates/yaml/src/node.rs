@@ -104,17 +104,21 @@ impl Node {
             Value::Bool(value) => Json::Bool(*value),
             Value::Int(value) => Json::from(*value),
             Value::Uint(value) => Json::from(*value),
-            Value::Float(value) => match number::as_integer(*value) {
-                Some(number::Integer::Signed(value)) => Json::from(value),
-                Some(number::Integer::Unsigned(value)) => Json::from(value),
-                None => Json::from(*value),
-            },
+            Value::Float(value) => float_to_json(*value),
             Value::String(text) => Json::from(text.as_str()),
             Value::Sequence(items) => items.iter().map(Node::to_json).collect(),
             Value::Mapping(entries) => {
                 Json::Object(entries.iter().map(|entry| (entry.key.clone(), entry.value.to_json())).collect())
             }
         }
+    }
+}
+
+pub(crate) fn float_to_json(value: f64) -> serde_json::Value {
+    match number::as_integer(value) {
+        Some(number::Integer::Signed(value)) => value.into(),
+        Some(number::Integer::Unsigned(value)) => value.into(),
+        None => value.into(),
     }
 }
 

@@ -4,12 +4,13 @@
 //! into documents, and [`crate::builder`] builds their trees. Corresponds to `SplitConfigDocuments` of
 //! kubeadm and `YAMLToJSON` of sigs.k8s.io/yaml.
 
+use crate::budget::Budget;
 use crate::builder::Builder;
 use crate::error::ParseError;
 use crate::node::{Node, Span};
 use crate::{split, syntax};
 
-/// The size limit of the input, which is also the API server's limit.
+/// The size limit of kubeadm's files, which is also the API server's limit for one request.
 pub const MAX_BYTES: usize = 3 << 20;
 
 /// A document of a file.
@@ -37,6 +38,15 @@ pub struct DuplicateKey {
     pub go_key: String,
     /// The line in the document where the value starts, which kubeadm reports.
     pub value_line: usize,
+    /// Whether the earlier key has come through `<<`. Only the strict readers of Kubernetes object to that.
+    pub overrides_merged: bool,
+}
+
+impl Document {
+    /// The duplicates that lose a value which is written in their own mapping.
+    pub fn repeated_keys(&self) -> impl Iterator<Item = &DuplicateKey> {
+        self.duplicates.iter().filter(|key| !key.overrides_merged)
+    }
 }
 
 /// Reads every document of a file.
@@ -48,10 +58,11 @@ pub fn parse_documents(text: &str) -> Result<Vec<Document>, ParseError> {
     check_size(text)?;
     let (pieces, bad_separator) = split::split(text);
     let readable = bad_separator.as_ref().map_or(pieces.len(), |bad| bad.documents_before);
+    let mut budget = Budget::default();
     let documents = pieces
         .into_iter()
         .take(readable)
-        .map(|(first_line, text)| parse_at(normalize_lines(text), first_line))
+        .map(|(first_line, text)| parse_at(normalize_lines(text), first_line, &mut budget))
         .collect::<Result<Vec<_>, _>>()?;
     match bad_separator {
         Some(bad) => Err(ParseError::Separator { span: bad.span, text: bad.text }),
@@ -66,15 +77,19 @@ pub fn parse_documents(text: &str) -> Result<Vec<Document>, ParseError> {
 /// Returns why the document cannot be read.
 pub fn parse(text: &str) -> Result<Document, ParseError> {
     check_size(text)?;
-    parse_at(text.to_owned(), 1)
+    parse_at(text.to_owned(), 1, &mut Budget::default())
 }
 
 fn check_size(text: &str) -> Result<(), ParseError> {
-    if text.len() > MAX_BYTES { Err(ParseError::TooLarge { bytes: text.len() }) } else { Ok(()) }
+    if text.len() > MAX_BYTES {
+        Err(ParseError::TooLarge { bytes: text.len(), limit: MAX_BYTES })
+    } else {
+        Ok(())
+    }
 }
 
 /// Ends every line in `\n`, the last one included.
-fn normalize_lines(text: &str) -> String {
+pub(crate) fn normalize_lines(text: &str) -> String {
     let mut normalized = text.replace("\r\n", "\n");
     if !normalized.ends_with('\n') {
         normalized.push('\n');
@@ -82,9 +97,9 @@ fn normalize_lines(text: &str) -> String {
     normalized
 }
 
-fn parse_at(text: String, first_line: usize) -> Result<Document, ParseError> {
+pub(crate) fn parse_at(text: String, first_line: usize, budget: &mut Budget) -> Result<Document, ParseError> {
     syntax::check_characters(&text, first_line)?;
-    let (root, duplicates) = Builder::new(&text, first_line).document()?;
+    let (root, duplicates) = Builder::new(&text, first_line, budget).document()?;
     Ok(Document { root, text, first_line, duplicates })
 }
 

@@ -178,6 +178,24 @@ fn repeated_keys_are_reported_and_the_last_counts() {
 }
 
 #[test]
+fn a_key_after_a_merge_is_not_repeated_but_one_that_a_merge_replaces_is() {
+    let repeated = |text: &str| {
+        let document = parse(&format!("a: &a {{b: 1}}\nc: {text}")).unwrap();
+        (document.duplicates.len(), document.repeated_keys().count())
+    };
+    assert_eq!(repeated("{<<: *a, b: 2}"), (1, 0));
+    assert_eq!(repeated("{<<: [*a, {b: 2}]}"), (1, 0));
+    assert_eq!(repeated("{<<: *a, b: 2, b: 3}"), (2, 1));
+    assert_eq!(repeated("{b: 2, <<: *a}"), (1, 1));
+}
+
+#[test]
+fn duplicates_below_a_long_key_are_not_all_kept() {
+    let text = format!("? {}\n: {{{}}}", "k".repeat(1 << 20), "a: 1, ".repeat(100_000));
+    assert_eq!(parse(&text).unwrap().duplicates.len(), 3);
+}
+
+#[test]
 fn bombs_are_refused_at_once() {
     let mut bomb = String::from("a: &a [x,x,x,x,x,x,x,x,x]\n");
     for (name, target) in ('b'..='z').zip('a'..) {
@@ -238,7 +256,7 @@ fn aliases_cannot_nest_beyond_the_limit() {
 #[test]
 fn text_beyond_the_limit_is_refused() {
     let text = "#".repeat(MAX_BYTES + 1);
-    assert_eq!(parse(&text), Err(ParseError::TooLarge { bytes: MAX_BYTES + 1 }));
+    assert_eq!(parse(&text), Err(ParseError::TooLarge { bytes: MAX_BYTES + 1, limit: MAX_BYTES }));
     assert!(parse(&text[1..]).is_ok());
 }
 
