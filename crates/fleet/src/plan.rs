@@ -233,9 +233,9 @@ impl Plan {
         self.down.contains(node) || self.drains.forecast.begun.contains(node)
     }
 
-    /// The removals of nodes whose hosts respond. Those that are out of service come first.
-    pub(crate) fn removals(&self) -> Vec<&Step> {
-        let is_removal = |step: &&Step| matches!(step.action, Action::Remove | Action::FinishRemoval);
+    /// The removals of nodes whose hosts respond, at one [place](Step::place) of a run. Those that are out of service come first.
+    pub(crate) fn removals(&self, place: Action) -> Vec<&Step> {
+        let is_removal = |step: &&Step| step.place(&self.down) == place;
         let mut removals: Vec<&Step> = self.steps.iter().filter(is_removal).collect();
         removals.sort_by_key(|step| (!self.down.contains(&step.host), !self.is_out_of_service(&step.host)));
         removals
@@ -261,6 +261,8 @@ impl Plan {
         for step in &self.steps {
             all.entry(step.host.as_str()).or_default().1.push(step);
         }
+        // A plan that another release has saved may list the actions in another order.
+        all.values_mut().for_each(|(_, steps)| steps.sort_by_key(|step| step.action));
         // A saved plan of another release may order the actions differently.
         all.values_mut().for_each(|(_, steps)| steps.sort_by_key(|step| step.action));
         all
@@ -377,7 +379,8 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     }
     // Workers come after control-plane nodes, so that no kubelet gets newer than an API server.
     let is_of_worker = |step: &Step| host_of(step).is_some_and(|host| host.role == Role::Worker);
-    steps.sort_by_key(|step| (step.action, step.action.is_rolling() && is_of_worker(step)));
+    let down = seen.nodes.iter().filter(|node| !node.is_ready).map(|node| node.name.clone()).collect();
+    steps.sort_by_key(|step| (step.place(&down), step.action.is_rolling() && is_of_worker(step)));
     runtime::begin_with_worker(&mut steps, is_of_worker);
     let gone: BTreeSet<String> =
         steps.iter().filter(|step| step.action == Action::Forget).map(|step| step.host.clone()).collect();
@@ -395,7 +398,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         forgotten: seen.nodes.iter().filter(is_forgotten).cloned().collect(),
         steps,
         member: view.member.map(|host| host.name.clone()),
-        down: seen.nodes.iter().filter(|node| !node.is_ready).map(|node| node.name.clone()).collect(),
+        down,
         from_packages: file
             .hosts
             .iter()

@@ -140,18 +140,20 @@ impl Fleet<'_> {
         run.each(Action::JoinControlPlane, 1);
         run.join_workers();
         run.each(Action::ApplyNetwork, 1);
+        // An add-on may need a label or a taint to change, and may never become ready.
+        run.each(Action::Mark, PARALLEL_STEPS);
+        run.all(&run.order.plan.removals(Action::FinishRemoval), 1);
+        run.each(Action::RenewCertificates, PARALLEL_STEPS);
+        run.each(Action::LeaveCertificates, PARALLEL_STEPS);
+        run.each(Action::ScheduleBackups, 1);
         run.each(Action::ApplyManifests, 1);
         run.each(Action::RemoveManifests, 1);
         run.each(Action::SizeAddons, 1);
-        run.all(&run.order.plan.removals(), 1);
+        run.all(&run.order.plan.removals(Action::Remove), 1);
         // Reset control-plane nodes one at a time, so that their members leave etcd cleanly for as long as possible.
         let (control_planes, workers) = run.by_role(Action::Reset);
         run.all(&workers, PARALLEL_STEPS);
         run.all(&control_planes, 1);
-        run.each(Action::Mark, PARALLEL_STEPS);
-        run.each(Action::RenewCertificates, PARALLEL_STEPS);
-        run.each(Action::LeaveCertificates, PARALLEL_STEPS);
-        run.each(Action::ScheduleBackups, 1);
         run.drained(Action::Maintain);
         run.record_baselines();
         run.check_new_endpoint();

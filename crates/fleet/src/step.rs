@@ -1,5 +1,6 @@
 //! The steps of a plan, and their order.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,13 @@ impl Step {
     /// Creates a step without a list of changes.
     pub fn new(host: &str, action: Action) -> Self {
         Self { host: host.into(), action, entry: None, changes: Vec::new() }
+    }
+
+    /// The action whose place in a run this step has. A node that is `down` is removed before the add-ons change, because they may
+    /// wait for it. Other nodes leave afterwards, because a changed add-on may be what lets them be drained.
+    pub(crate) fn place(&self, down: &BTreeSet<String>) -> Action {
+        let is_lost = self.action == Action::Remove && down.contains(&self.host);
+        if is_lost { Action::FinishRemoval } else { self.action }
     }
 }
 
@@ -131,6 +139,16 @@ pub enum Action {
     Join,
     /// Applies the Pod network of the file to the cluster.
     ApplyNetwork,
+    /// Sets the labels and taints from the file.
+    Mark,
+    /// Finishes a removal that was interrupted after the reset had begun.
+    FinishRemoval,
+    /// Installs the timers that renew the node's certificates.
+    RenewCertificates,
+    /// Removes the timers that renew the node's certificates.
+    LeaveCertificates,
+    /// Installs the timers that send copies away, once a copy has been read back.
+    ScheduleBackups,
     /// Applies one entry of the field `manifests`, and waits for its objects.
     ApplyManifests,
     /// Removes what one entry of the field `manifests` no longer has.
@@ -139,18 +157,8 @@ pub enum Action {
     SizeAddons,
     /// Drains the node, resets the host and removes the node from the cluster.
     Remove,
-    /// Finishes a removal that was interrupted after the reset had begun.
-    FinishRemoval,
     /// Resets the host as part of deleting the whole cluster.
     Reset,
-    /// Sets the labels and taints from the file.
-    Mark,
-    /// Installs the timers that renew the node's certificates.
-    RenewCertificates,
-    /// Removes the timers that renew the node's certificates.
-    LeaveCertificates,
-    /// Installs the timers that send copies away, once a copy has been read back.
-    ScheduleBackups,
     /// Drains the node, installs the distribution's updates, and reboots it if needed.
     Maintain,
 }

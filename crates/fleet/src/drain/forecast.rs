@@ -75,9 +75,8 @@ impl Fleet<'_> {
         let mut leaving =
             hosts_with(|action| matches!(action, Action::Remove | Action::FinishRemoval | Action::Forget));
         leaving.extend(plan.replaced.iter().cloned());
-        // Upgrades come before joins and new taints, but removals and the upgrades of later stages come after joins.
-        let opens_node =
-            |action: Action| action.creates_node() || (action == Action::Mark && !plan.then.is_empty());
+        // Upgrades come before joins and new taints, but removals and the upgrades of later stages come after them.
+        let opens_node = |action: Action| action.creates_node() || action == Action::Mark;
         let mut after_joins = BTreeSet::new();
         if plan.steps.iter().any(|step| opens_node(step.action)) {
             after_joins = &drained - &hosts_with(Action::drains);
@@ -86,14 +85,14 @@ impl Fleet<'_> {
     }
 }
 
-/// Add-ons change before nodes leave, and that may remove the Pod or the budget that is in the way.
+/// Add-ons change before working nodes leave, and that may remove the Pod or the budget that is in the way.
 fn doubt_removals(plan: &mut Plan) {
     let changes_add_ons = [Action::ApplyManifests, Action::RemoveManifests, Action::SizeAddons];
     if !plan.steps.iter().any(|step| changes_add_ons.contains(&step.action)) {
         return;
     }
-    let is_removed =
-        |node: &String| plan.steps.iter().any(|step| step.action == Action::Remove && step.host == *node);
+    let removed: Vec<String> = plan.removals(Action::Remove).iter().map(|step| step.host.clone()).collect();
+    let is_removed = |node: &String| removed.contains(node);
     for finding in &mut plan.drains.forecast.findings {
         if finding.effect == DrainEffect::Blocks && finding.node.as_ref().is_some_and(is_removed) {
             finding.effect = DrainEffect::MayBlock;

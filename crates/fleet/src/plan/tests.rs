@@ -576,5 +576,6 @@ fn nodes_that_are_out_of_service_are_removed_first() {
     let steps = ["w1", "w2", "w3"].map(|host| Step::new(host, Action::Remove)).into();
     let mut plan = Plan { steps, down: ["w3".to_owned()].into(), ..Plan::default() };
     plan.drains.forecast.begun.insert("w2".into());
-    assert_eq!(Vec::from_iter(plan.removals().iter().map(|step| step.host.as_str())), ["w3", "w2", "w1"]);
+    let hosts = |place| Vec::from_iter(plan.removals(place).iter().map(|step| step.host.as_str()));
+    assert_eq!([Action::FinishRemoval, Action::Remove].map(hosts), [vec!["w3"], vec!["w2", "w1"]]);
 }
