@@ -72,6 +72,12 @@ impl Client {
         self.request(Method::PATCH, &path.path(), Some("application/merge-patch+json"), Some(patch)).await
     }
 
+    /// Returns the result that a JSON patch would have.
+    pub async fn dry_run_json_patch(&self, path: &ObjectPath, patch: &Value) -> Result<Value, ApiError> {
+        let path = format!("{}?dryRun=All", path.path());
+        self.request(Method::PATCH, &path, Some("application/json-patch+json"), Some(patch)).await
+    }
+
     /// Applies an object and returns the result, or in a dry run the result that it would have.
     pub async fn apply_server_side(
         &self,

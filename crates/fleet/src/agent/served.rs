@@ -30,7 +30,7 @@ serve! {
     lifecycle::addons::manifests::requests => [
         LoadInventory, IdentifyObjects, CompareObjects, ApplyObjects, CheckReadiness, FinishEntry,
         RevertReleaseEdits, CheckRemoval, RemoveObjects, ProtectObjects, ObserveRelease,
-        ForgetInterruptedRevision, RecordRelease, ReadApiAccess,
+        ForgetInterruptedRevision, ForgetJobs, RecordRelease, ReadApiAccess, ObserveServedApis,
     ],
     lifecycle::agent::requests => [
         ObserveFacts, ObserveSituation, RenewUnits, ReadKubeconfig, LockHost, LockCluster, UnlockCluster,

@@ -2,17 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use host::ShellWord;
 use kubeadm::observed::workload_hold::WorkloadHold;
 use lifecycle::addons::manifests::requests::{CompareObjects, LoadInventory};
 use lifecycle::addons::manifests::{
-    DEFINITION, Inventory, ObjectComparison, ObjectId, ObjectOutcome, Objects,
+    DEFINITION, Inventory, KubectlFields, ObjectComparison, ObjectId, ObjectOutcome,
 };
 use lifecycle::addons::requests::ObserveWorkloadHold;
 use lifecycle::settings::own_settings::Altered;
 use serde_json::Value;
 
 use super::dropped::Dropped;
-use super::{ManifestChanges, fault, has_run};
+use super::helm::Release;
+use super::jobs::{has_run, must_run_again};
+use super::provided_kinds::ProvidedKinds;
+use super::{ManifestChanges, fault, note};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::drift::{Difference, Kind};
@@ -29,6 +33,8 @@ pub(super) struct Comparison<'a> {
     wanted: BTreeMap<ObjectId, &'a str>,
     /// The namespaces and API groups that these entries create.
     pub provided: BTreeSet<String>,
+    /// The kinds that these entries define.
+    pub kinds: ProvidedKinds,
     pub changes: ManifestChanges,
 }
 
@@ -47,6 +53,7 @@ impl ManifestChanges {
             inventory,
             wanted: BTreeMap::new(),
             provided: BTreeSet::new(),
+            kinds: ProvidedKinds::default(),
             changes: Self::default(),
         };
         entries
@@ -83,7 +90,11 @@ fn held_note() -> Note {
 impl<'a> Comparison<'a> {
     fn entry(&mut self, entry: &'a ManifestEntry) -> Result<(), FleetError> {
         let recorded = self.inventory.find(&entry.name).and_then(|record| record.release.as_ref());
-        if recorded.is_some_and(|release| entry.chart.is_none() || release.namespace != entry.namespace()) {
+        let left = recorded.filter(|release| entry.chart.is_none() || release.namespace != entry.namespace());
+        // A release is recorded before Helm runs, so it may never have existed.
+        if let Some((member, left)) = self.member.zip(left)
+            && member.observe_release(Release { name: &entry.name, namespace: &left.namespace })?.is_some()
+        {
             let message = "its release cannot move to another namespace, or become a manifest; apply the entry with state: absent first";
             self.changes.faults.push(fault(&entry.name, message.into()));
             return Ok(());
@@ -101,19 +112,18 @@ impl<'a> Comparison<'a> {
     /// What applying the objects of an entry changes; `None` if there is nothing to do.
     fn objects(&mut self, entry: &'a ManifestEntry) -> Result<Option<Vec<Difference>>, FleetError> {
         let Some(member) = self.member else { return Ok(Some(self.in_new_cluster(entry, entry.objects()))) };
-        let objects = Objects {
-            all: entry.objects().to_vec(),
-            namespace: entry.namespace().into(),
-            is_of_release: false,
-        };
-        let compared = member.query(&CompareObjects(objects))?;
+        let compared = member.query(&CompareObjects(entry.with_namespace(entry.objects())))?;
         self.claim(entry, compared.iter().map(|it| it.id.clone()), entry.objects());
-        let record = self.inventory.find(&entry.name).cloned().unwrap_or_default();
-        let is_recorded = record.is_finished && compared.iter().all(|it| record.objects.contains(&it.id));
-        let mut differences = Vec::new();
-        for (ObjectComparison { id, outcome }, _) in
+        let mut record = self.inventory.find(&entry.name).cloned().unwrap_or_default();
+        if must_run_again(&record, &compared, entry.objects()) {
+            record.jobs.clear();
+        }
+        let (mut is_recorded, mut differences) = (record.is_finished && record.release.is_none(), Vec::new());
+        for (ObjectComparison { id, outcome, kubectl_fields }, _) in
             compared.into_iter().zip(entry.objects()).filter(|(_, object)| !has_run(&record, object))
         {
+            is_recorded &= record.objects.contains(&id);
+            self.changes.notes.extend(kubectl_fields.map(|fields| kubectl_note(&entry.name, &id, fields)));
             let (reason, is_lasting) = match outcome {
                 ObjectOutcome::UnknownKind if !self.provided.contains(id.group()) => {
                     (format!("the cluster does not serve this kind in {}", id.api_version), false)
@@ -178,6 +188,17 @@ impl<'a> Comparison<'a> {
                     .push(fault(&entry.name, format!("{id} stands twice; the entry {other} has it too")));
             }
         }
+        self.provide(objects);
+    }
+
+    /// Whether one of the entries so far has this object.
+    pub fn is_claimed(&self, id: &ObjectId) -> bool {
+        self.wanted.contains_key(id)
+    }
+
+    /// Notes the namespaces and kinds that these objects add to the cluster.
+    pub fn provide(&mut self, objects: &[Value]) {
+        self.kinds.add(objects);
         let provided = |object: &Value| match object["kind"].as_str()? {
             "Namespace" => object["metadata"]["name"].as_str().map(str::to_owned),
             DEFINITION | "APIService" => object["spec"]["group"].as_str().map(str::to_owned),
@@ -185,6 +206,20 @@ impl<'a> Comparison<'a> {
         };
         self.provided.extend(objects.iter().filter_map(provided));
     }
+}
+
+fn kubectl_note(entry: &str, id: &ObjectId, KubectlFields { names, removal }: KubectlFields) -> Note {
+    let (kind, patch) = (format!("{}.{}", id.kind, id.group()).to_lowercase(), removal.to_string());
+    let namespace = (!id.namespace.is_empty()).then_some(["--namespace", &id.namespace]);
+    let words = ["kubectl", "patch", kind.trim_end_matches('.'), &id.name]
+        .into_iter()
+        .chain(namespace.into_iter().flatten());
+    let command = ShellWord::line(words.chain(["--type=json", "--patch", &patch]));
+    note(
+        entry,
+        format!("lacks fields of {id} that kubectl apply has set, and that stay: {}", names.join(", ")),
+        format!("add them to the manifest, or remove them: {command}"),
+    )
 }
 
 /// What applying an object changes, as far as its dry run shows.

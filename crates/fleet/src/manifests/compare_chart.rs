@@ -2,17 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use lifecycle::addons::manifests::requests::{CheckRemoval, CompareObjects};
-use lifecycle::addons::manifests::{
-    DEFINITION, ObjectComparison, ObjectFate, ObjectId, ObjectOutcome, ReleaseState, RemovalOrder,
-    changed_fields,
-};
+use lifecycle::addons::manifests::requests::CheckRemoval;
+use lifecycle::addons::manifests::{ObjectFate, ObjectId, ReleaseState, RemovalOrder, changed_fields};
 use serde_json::Value;
 
-use super::compare::{Comparison, of_field, of_outcome};
-use super::fault;
+use super::compare::{Comparison, of_field};
+use super::definitions::DefinitionChanges;
 use super::helm::{HelmError, Release, is_available};
-use super::provided_kinds::ProvidedKinds;
+use super::release_edits::ReleaseEdits;
+use super::rendering::ChartTarget;
+use super::{fault, note};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::drift::Difference;
@@ -29,102 +28,112 @@ impl<'a> Comparison<'a> {
         let release @ Release { name, namespace } = Release::of(entry);
         self.provided.insert(namespace.into());
         let state = self.member.map(|member| member.observe_release(release)).transpose()?.flatten();
-        let recorded = self.inventory.find(name).and_then(|record| record.release.as_ref()?.objects.clone());
-        let mut present = Vec::new();
-        if let Some((member, state)) = self.member.zip(state.as_ref()) {
-            if state.is_pending() && !state.is_interrupted() {
-                let message = format!(
-                    "somebody else's helm is changing the release, or was stopped; wait, or run: helm rollback --namespace {namespace} {name}"
-                );
-                self.changes.faults.push(fault(name, message));
-                return Ok(None);
-            }
-            let failed = |error: HelmError| FleetError::helm(name, error.reason());
-            if let Some(revision) = state.unfinished_revision() {
-                present = release.deletable_objects(member, revision).map_err(failed)?;
-                self.changes.notes.push(Note {
-                    host: None,
-                    field: format!("manifests.{name}"),
-                    message: "keeps the fields that its failed upgrade has added to objects, also if the chart drops them".into(),
-                    help: format!("to remove them, first run: helm rollback --namespace {namespace} {name} {}", state.base),
-                });
-            }
-            // Helm upgrades from this revision, so its objects replace those of the same name above.
-            present.extend(release.objects(member, state.base).map_err(failed)?);
-            // Charts may render random values, so unchanged inputs are not rendered again.
-            if let Some(ids) = recorded.as_ref().filter(|_| state.is_deployed_from(chart.inputs.expose())) {
-                self.claim(entry, ids.iter().cloned(), &present);
-                let edits = edits(member, release, present, &mut self.changes.notes)?;
-                return Ok(Some(edits).filter(|all| !all.is_empty()));
-            }
+        let Some((member, state)) = self.member.zip(state) else {
+            return self.next_revision(entry, chart, None, &[], ReleaseEdits::default()).map(Some);
+        };
+        if state.is_pending() && !state.is_interrupted() {
+            let is_never_deployed = state.is_being_removed() || state.revision == 1;
+            let verb = if is_never_deployed { "uninstall" } else { "rollback" };
+            let message = format!(
+                "somebody else's helm is changing the release, or was stopped; wait, or run: helm {verb} --namespace {namespace} {name}"
+            );
+            self.changes.faults.push(fault(name, message));
+            return Ok(None);
         }
-        let is_drift = state.as_ref().is_some_and(ReleaseState::is_changed_by_others);
-        let mut differences = vec![Difference {
-            is_drift,
-            ..Difference::of_release(namespace, name, if state.is_some() { "upgrade" } else { "install" })
-        }];
-        match (self.render(entry, chart, state.as_ref()), self.member) {
-            (None, _) => self.claim(entry, recorded.into_iter().flatten(), &[]),
-            (Some(rendered), None) => differences.extend(self.in_new_cluster(entry, &rendered)),
-            (Some(rendered), Some(member)) => {
-                let ids = member.identify(&rendered, namespace)?;
-                self.claim(entry, ids.iter().cloned(), &rendered);
-                differences.extend(between(member, release, &present, ids.iter().zip(&rendered))?);
-            }
+        let failed = |error: HelmError| FleetError::helm(name, error.reason());
+        let of_base = release.objects(member, state.base).map_err(failed)?;
+        if let Some(revision) = state.unfinished_revision() {
+            self.changes
+                .notes
+                .extend((revision != state.base).then(|| failed_upgrade_note(release, state.base)));
+            // Helm upgrades from the base, so its objects replace those of the same name.
+            let present = [release.deletable_objects(member, revision).map_err(failed)?, of_base].concat();
+            return self
+                .next_revision(entry, chart, Some(&state), &present, ReleaseEdits::default())
+                .map(Some);
         }
-        Ok(Some(differences))
+        let edits = ReleaseEdits::observe(member, release, &of_base)?;
+        self.changes.notes.extend(edits.notes(name));
+        // Charts may render random values, so unchanged inputs are not rendered again.
+        if !state.is_deployed_from(chart.inputs.expose()) || edits.need_upgrade() {
+            return self.next_revision(entry, chart, Some(&state), &of_base, edits).map(Some);
+        }
+        self.claim(entry, member.identify(&of_base, namespace)?.into_iter(), &of_base);
+        let has_become_ready = self.recorded_objects(name).is_some();
+        Ok(Some(edits.differences(|_| true)).filter(|all| !all.is_empty() || !has_become_ready))
     }
 
-    /// Renders a chart, if possible in its cluster. Records why it cannot be rendered.
-    fn render(
+    /// What installing or upgrading a release changes. `present` are the objects that it has now.
+    fn next_revision(
+        &mut self,
+        entry: &'a ManifestEntry,
+        chart: &Chart,
+        state: Option<&ReleaseState>,
+        present: &[Value],
+        edits: ReleaseEdits,
+    ) -> Result<Vec<Difference>, FleetError> {
+        let release @ Release { name, namespace } = Release::of(entry);
+        let is_drift = state.is_some_and(ReleaseState::is_changed_by_others) || edits.need_upgrade();
+        let verb = if state.is_some() { "upgrade" } else { "install" };
+        let mut differences = vec![Difference { is_drift, ..Difference::of_release(namespace, name, verb) }];
+        let target = ChartTarget {
+            member: self.member,
+            kubernetes_version: &self.file.kubernetes_version,
+            provided: &self.kinds,
+        };
+        let rendered = target.render(release, chart, state);
+        let definitions =
+            self.member.map(|member| self.definitions(member, (release, chart), state.is_some()));
+        let DefinitionChanges { all: definitions, created, note } =
+            definitions.transpose()?.unwrap_or_default();
+        match (rendered, self.member) {
+            (Err(error), _) => {
+                self.record_failure(entry, chart, error, note.filter(|_| !definitions.is_empty()));
+                self.claim(entry, self.recorded_objects(name).unwrap_or_default().into_iter(), &[]);
+            }
+            (Ok(rendered), None) => differences.extend(self.in_new_cluster(entry, &rendered)),
+            (Ok(rendered), Some(member)) => {
+                let ids = member.identify(&rendered, namespace)?;
+                let next = ids.iter().zip(&rendered).filter(|(id, _)| !definitions.contains(id));
+                self.claim(entry, next.clone().map(|(id, _)| id.clone()), &rendered);
+                differences.extend(created);
+                differences.extend(between(member, release, present, next)?);
+                differences.extend(edits.differences(|id| ids.contains(id)));
+                self.changes.notes.extend(note);
+            }
+        }
+        Ok(differences)
+    }
+
+    /// The objects of an entry's release, if they have become ready.
+    fn recorded_objects(&self, entry: &str) -> Option<Vec<ObjectId>> {
+        Some(self.inventory.find(entry)?.release.as_ref()?.objects.as_ref()?.iter().cloned().collect())
+    }
+
+    /// Records why a chart cannot be rendered. The cause may be the `outdated` CRDs.
+    fn record_failure(
         &mut self,
         entry: &ManifestEntry,
         chart: &Chart,
-        state: Option<&ReleaseState>,
-    ) -> Option<Vec<Value>> {
-        let release = Release::of(entry);
-        let template = || release.template(chart, &self.file.kubernetes_version, &ProvidedKinds::default());
-        let defines_kinds = |objects: &Vec<Value>| objects.iter().any(|object| object["kind"] == DEFINITION);
-        let rendered = match self.member.filter(|_| !state.is_some_and(ReleaseState::is_pending)) {
-            None => template(),
-            // The dry run of an installation does not know the kinds that the chart itself defines.
-            Some(member) => release.dry_run(member, chart).or_else(|error| {
-                state.is_none().then(template).and_then(Result::ok).filter(defines_kinds).ok_or(error)
-            }),
-        };
-        match rendered {
-            Ok(objects) => return Some(objects),
-            Err(HelmError::NotRun(reason)) => self.changes.faults.push(fault(&entry.name, reason)),
-            Err(HelmError::Failed(reason)) if !is_available(chart) => {
-                self.changes.faults.push(fault(&entry.name, reason))
+        error: HelmError,
+        outdated: Option<Note>,
+    ) {
+        match error {
+            HelmError::Failed(reason) if is_available(chart) => {
+                let cause = outdated.map(|note| format!("; the chart {}; {}", note.message, note.help));
+                self.doubt(entry, reason + &cause.unwrap_or_default(), !self.changes.steps.is_empty());
             }
-            Err(HelmError::Failed(reason)) => self.doubt(entry, reason, !self.changes.steps.is_empty()),
+            error => self.changes.faults.push(fault(&entry.name, error.reason())),
         }
-        None
     }
 }
 
-/// What others have changed or deleted in the objects of a release.
-fn edits(
-    member: &Connection,
-    release: Release<'_>,
-    all: Vec<Value>,
-    notes: &mut Vec<Note>,
-) -> Result<Vec<Difference>, FleetError> {
-    let compared = member.query(&CompareObjects(release.lasting(all)))?;
-    for ObjectComparison { id, outcome } in &compared {
-        if let ObjectOutcome::Refused { reason, .. } = outcome {
-            notes.push(Note {
-                host: None,
-                field: format!("manifests.{}", release.name),
-                message: format!("is not compared in {id}: {reason}"),
-                help: "check that object yourself".into(),
-            });
-        }
-    }
-    let differences =
-        compared.into_iter().flat_map(|ObjectComparison { id, outcome }| of_outcome(&id, outcome));
-    Ok(differences.map(|difference| Difference { is_drift: true, ..difference }).collect())
+fn failed_upgrade_note(Release { name, namespace }: Release<'_>, base: u64) -> Note {
+    note(
+        name,
+        "keeps the fields that its failed upgrade has added to objects, also if the chart drops them".into(),
+        format!("to remove them, first run: helm rollback --namespace {namespace} {name} {base}"),
+    )
 }
 
 /// How the next revision of a release differs from the present one.

@@ -100,12 +100,7 @@ impl<'a> Dropped<'a> {
     /// Says what stays, and how to remove it.
     pub fn notes(&self) -> Vec<Note> {
         let name = self.name;
-        let note = |message: String, help: String| Note {
-            host: None,
-            field: format!("manifests.{name}"),
-            message,
-            help,
-        };
+        let note = |message, help| super::note(name, message, help);
         let absent = if self.is_present {
             "delete them with kubectl".into()
         } else {

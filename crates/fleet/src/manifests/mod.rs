@@ -7,16 +7,20 @@
 mod apply;
 mod compare;
 mod compare_chart;
+mod definitions;
+mod deploy;
 mod dropped;
 mod helm;
 mod images;
+mod jobs;
 mod provided_kinds;
+mod release_edits;
+mod rendering;
 
 use host::diagnostic::Fault;
 use lifecycle::addons::manifests::requests::{IdentifyObjects, ObserveRelease};
-use lifecycle::addons::manifests::{InventoryEntry, ObjectId, Objects, ReleaseState};
+use lifecycle::addons::manifests::{ObjectId, Objects, ReleaseState};
 use serde_json::Value;
-use sha2::{Digest, Sha256};
 
 use crate::FleetError;
 use crate::connection::Connection;
@@ -66,27 +70,11 @@ impl Connection {
     }
 }
 
-/// The digest of a Job that deletes itself when it has run.
-fn digest_of_job(object: &Value) -> Option<String> {
-    let deletes_itself = object["kind"] == "Job" && object["spec"]["ttlSecondsAfterFinished"].is_number();
-    deletes_itself.then(|| {
-        Sha256::digest(object.to_string()).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
-    })
-}
-
-/// Makes such a Job stay. Other objects are returned as they are.
-fn without_expiry(mut object: Value) -> Value {
-    if digest_of_job(&object).is_some() {
-        object["spec"].as_object_mut().map(|spec| spec.remove("ttlSecondsAfterFinished"));
-    }
-    object
-}
-
-/// Whether an object is such a Job, and has run as it is now.
-fn has_run(record: &InventoryEntry, object: &Value) -> bool {
-    digest_of_job(object).is_some_and(|digest| record.jobs.contains(&digest))
-}
-
 fn fault(entry: &str, message: String) -> Fault {
     Fault { place: Some(entry.into()), message, suggestion: None }
+}
+
+/// A note in the plan about an entry.
+fn note(entry: &str, message: String, help: String) -> Note {
+    Note { host: None, field: format!("manifests.{entry}"), message, help }
 }

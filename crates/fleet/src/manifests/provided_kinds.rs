@@ -30,6 +30,16 @@ impl ProvidedKinds {
         }
     }
 
+    /// Adds names such as [`Self::names`] returns.
+    pub fn add_names(&mut self, names: impl IntoIterator<Item = String>) {
+        self.0.extend(names);
+    }
+
+    /// Whether the kind of an object is provided in its version.
+    pub fn has_kind_of(&self, object: &Value) -> bool {
+        self.0.contains(&format!("{}/{}", object["apiVersion"].as_str().unwrap_or_default(), kind(object)))
+    }
+
     /// Each `group/version` and `group/version/Kind`.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(String::as_str)

@@ -29,9 +29,7 @@ impl Cluster {
                     located.push((path, object));
                     continue;
                 }
-                Ok(None) => {
-                    format!("the cluster does not serve this kind in {}", ObjectId::of(&object).api_version)
-                }
+                Ok(None) => not_served(&object),
                 Err(error) => error.cause(),
             };
             progress.obstacle = Some(Obstacle { object: ObjectId::of(&object), reason, is_lasting: false });
@@ -53,17 +51,20 @@ impl Cluster {
         Ok(progress)
     }
 
-    /// Undoes edits of a release's objects. Helm patches a custom resource only where two revisions differ.
+    /// Undoes edits and deletions of a release's objects. An upgrade would render the chart again, with new random values, and Helm
+    /// patches a custom resource only where two revisions differ.
     pub(super) async fn revert_edits(&mut self, Objects { all, namespace, .. }: Objects) -> Option<Obstacle> {
         for mut object in all {
-            let outcome = self.dry_run(&mut object, &namespace, true).await;
+            let outcome = self.compare_one(&mut object, &namespace, true).await.outcome;
+            // The plan has a note for each object that cannot be compared.
+            if matches!(outcome, ObjectOutcome::Same | ObjectOutcome::Refused { .. }) {
+                continue;
+            }
             let revert = async {
-                // The plan has a note for each object that cannot be compared.
-                if let Ok(ObjectOutcome::Differs { .. }) = outcome
-                    && let Some(path) = self.locate(&mut object, &namespace).await?
-                {
-                    self.client.apply_server_side(&path, &object, MANAGER, Storage::Stored).await?;
-                }
+                let path = self.locate(&mut object, &namespace).await?;
+                let path =
+                    path.ok_or_else(|| Rejection { reason: not_served(&object), is_lasting: false })?;
+                self.client.apply_server_side(&path, &object, MANAGER, Storage::Stored).await?;
                 Ok(())
             };
             if let Err(Rejection { reason, is_lasting }) = revert.await {
@@ -91,4 +92,8 @@ impl Cluster {
         self.client.apply_server_side(path, &object, MANAGER, Storage::Stored).await?;
         Ok(())
     }
+}
+
+fn not_served(object: &Value) -> String {
+    format!("the cluster does not serve this kind in {}", ObjectId::of(object).api_version)
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::removal::{CREATED, is_created_by_file};
-use super::{Cluster, ObjectId, Objects};
+use super::{Cluster, KubectlFields, ObjectId, Objects};
 use crate::addons::addon_sizes::OWN_MANAGER;
 use crate::drift::fields;
 use crate::settings::own_settings::Altered;
@@ -32,6 +32,8 @@ pub struct ObjectComparison {
     pub id: ObjectId,
     /// The result of the dry run.
     pub outcome: ObjectOutcome,
+    /// The fields that stay although the manifest lacks them, because `kubectl apply` has set them.
+    pub kubectl_fields: Option<KubectlFields>,
 }
 
 /// The result of the dry run of one object.
@@ -49,6 +51,13 @@ pub enum ObjectOutcome {
     NoNamespace,
     /// The object cannot be applied. `is_lasting` says that the object itself is at fault, not the state of the cluster.
     Refused { reason: String, is_lasting: bool },
+}
+
+impl ObjectOutcome {
+    /// Whether the object does not exist.
+    pub fn is_missing(&self) -> bool {
+        matches!(self, Self::Missing | Self::UnknownKind | Self::NoNamespace)
+    }
 }
 
 /// An object that cannot be applied.
@@ -73,39 +82,57 @@ impl Cluster {
     ) -> Vec<ObjectComparison> {
         let mut comparisons = Vec::new();
         for mut object in all {
-            let outcome = self.dry_run(&mut object, &namespace, is_of_release).await;
-            let outcome = outcome.unwrap_or_else(|Rejection { reason, is_lasting }| ObjectOutcome::Refused {
-                reason,
-                is_lasting,
-            });
-            comparisons.push(ObjectComparison { id: ObjectId::of(&object), outcome });
+            comparisons.push(self.compare_one(&mut object, &namespace, is_of_release).await);
         }
         comparisons
     }
 
-    pub(super) async fn dry_run(
+    /// Compares one object, and makes it ready to be applied.
+    pub(super) async fn compare_one(
         &mut self,
         object: &mut Value,
         namespace: &str,
         is_of_release: bool,
-    ) -> Result<ObjectOutcome, Rejection> {
-        let Some(path) = self.locate(object, namespace).await? else { return Ok(ObjectOutcome::UnknownKind) };
+    ) -> ObjectComparison {
+        let refused =
+            |Rejection { reason, is_lasting }| (ObjectOutcome::Refused { reason, is_lasting }, None);
+        let (outcome, kubectl_fields) =
+            self.dry_run(object, namespace, is_of_release).await.unwrap_or_else(refused);
+        ObjectComparison { id: ObjectId::of(object), outcome, kubectl_fields }
+    }
+
+    async fn dry_run(
+        &mut self,
+        object: &mut Value,
+        namespace: &str,
+        is_of_release: bool,
+    ) -> Result<(ObjectOutcome, Option<KubectlFields>), Rejection> {
+        let Some(path) = self.locate(object, namespace).await? else {
+            return Ok((ObjectOutcome::UnknownKind, None));
+        };
         if self.spent_job(&path, object).await?.is_some() {
-            return Ok(ObjectOutcome::Missing);
+            return Ok((ObjectOutcome::Missing, None));
         }
         if let Some((present, applied)) = self.adapt(&path, object, is_of_release).await? {
             let is_drift = !losing_managers(&present, &applied).is_empty();
+            let kubectl_fields = if is_of_release {
+                None
+            } else {
+                KubectlFields::observe(&self.client, &path, &present, &applied).await
+            };
             let fields = changed_fields(&substance(present), &substance(applied));
-            return Ok(if fields.is_empty() {
+            let outcome = if fields.is_empty() {
                 ObjectOutcome::Same
             } else {
                 ObjectOutcome::Differs { fields, is_drift }
-            });
+            };
+            return Ok((outcome, kubectl_fields));
         }
-        match self.client.apply_server_side(&path, object, MANAGER, Storage::DryRun).await {
-            Err(e) if e.is_not_found() => self.dry_run_elsewhere(object.clone()).await,
-            tried => Ok(tried.map(|_| ObjectOutcome::Missing)?),
-        }
+        let outcome = match self.client.apply_server_side(&path, object, MANAGER, Storage::DryRun).await {
+            Err(e) if e.is_not_found() => self.dry_run_elsewhere(object.clone()).await?,
+            tried => tried.map(|_| ObjectOutcome::Missing)?,
+        };
+        Ok((outcome, None))
     }
 
     /// Validates an object whose namespace is missing.
@@ -240,6 +267,9 @@ pub fn without_secrets(message: &str) -> String {
 
 /// The fields in which two states of an object differ, without secrets.
 pub fn changed_fields(before: &Value, after: &Value) -> Vec<Altered> {
+    if before == after {
+        return Vec::new();
+    }
     let is_free_form = FREE_FORM.contains(&kind(after));
     let [old, new] = [before, after].map(|object| fields::of_value(&with_empty_maps_as_text(object)));
     let names: BTreeSet<&String> =
@@ -254,9 +284,7 @@ pub fn changed_fields(before: &Value, after: &Value) -> Vec<Altered> {
     changes.extend(
         (names.len() > FIELDS_SHOWN).then(|| hidden(format!("{} more fields", names.len() - FIELDS_SHOWN))),
     );
-    changes.extend(
-        (names.is_empty() && before != after).then(|| hidden("the order or the form of its values".into())),
-    );
+    changes.extend(names.is_empty().then(|| hidden("the order or the form of its values".into())));
     changes
 }
 

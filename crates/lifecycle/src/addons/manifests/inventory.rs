@@ -42,7 +42,7 @@ pub struct InventoryEntry {
 pub struct ReleaseRecord {
     /// The namespace of the release.
     pub namespace: String,
-    /// The objects of the release; `None` until Helm has succeeded.
+    /// The objects of the release; `None` until Helm has succeeded and they have become ready.
     pub objects: Option<BTreeSet<ObjectId>>,
 }
 

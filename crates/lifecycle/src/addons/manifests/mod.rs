@@ -11,6 +11,7 @@ mod application;
 mod comparison;
 mod inventory;
 mod jobs;
+mod kubectl_fields;
 mod network_parts;
 mod object_id;
 mod occupants;
@@ -28,8 +29,9 @@ use serde_json::Value;
 pub use application::ApplyProgress;
 pub use comparison::{ObjectComparison, ObjectOutcome, changed_fields, without_secrets};
 pub use inventory::{Inventory, InventoryEntry, ReleaseRecord};
+pub use kubectl_fields::KubectlFields;
 pub use object_id::{DEFINITION, ObjectId};
-pub use readiness::Obstacle;
+pub use readiness::{AwaitedObjects, Obstacle};
 pub use release::{ReleaseState, release_labels};
 pub use removal::{CREATED, ObjectFate, RemovalOrder};
 

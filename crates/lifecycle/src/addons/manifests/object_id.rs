@@ -54,7 +54,17 @@ impl ObjectId {
     /// workloads before them admit and finalize them.
     pub fn stage(&self) -> (bool, bool, usize) {
         let is_of_others = self.group().contains('.') && !self.group().ends_with(".k8s.io");
-        (is_of_others, CALLERS.contains(&self.kind.as_str()), rank(&self.kind))
+        (is_of_others, self.calls_workload(), rank(&self.kind))
+    }
+
+    /// Whether the object makes the API server call a workload. A Job or a hook often writes that workload's CA into it.
+    pub fn calls_workload(&self) -> bool {
+        CALLERS.contains(&self.kind.as_str())
+    }
+
+    /// Whether the object is a Job of Kubernetes, and not of another group.
+    pub fn is_job(&self) -> bool {
+        self.kind == "Job" && self.group() == "batch"
     }
 
     fn key(&self) -> [&str; 4] {

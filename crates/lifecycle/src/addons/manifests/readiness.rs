@@ -1,4 +1,4 @@
-//! Decides whether applied objects are ready.
+//! Decides whether applied objects are ready. This is the only rule for waiting, for manifests and for the objects of charts.
 
 use cluster::kube::{ApiError, ObjectPath};
 use kubeadm::actions::cluster::stalled_rollout::continue_rollout;
@@ -10,6 +10,27 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Cluster, DEFINITION, ObjectId};
+
+/// The groups and kinds that are awaited. Load balancers, claims and custom resources may depend on a later entry, on a Pod that
+/// runs only at night, or on something outside the cluster.
+const AWAITED: [(&str, &str); 7] = [
+    ("apiextensions.k8s.io", DEFINITION),
+    ("apiregistration.k8s.io", "APIService"),
+    ("apps", "DaemonSet"),
+    ("apps", "Deployment"),
+    ("apps", "StatefulSet"),
+    ("batch", "Job"),
+    ("", "Pod"),
+];
+
+/// Objects that should become ready.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AwaitedObjects {
+    /// The objects. Those of kinds that are not awaited are ignored.
+    pub all: Vec<ObjectId>,
+    /// Whether Helm has created the objects. A Job of a chart may delete itself before it is seen.
+    pub is_of_release: bool,
+}
 
 /// What keeps an entry from being finished.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,9 +44,11 @@ pub struct Obstacle {
 }
 
 impl Cluster {
-    pub(super) async fn first_obstacle(&mut self, objects: &[ObjectId]) -> Option<Obstacle> {
-        for id in objects {
-            let found = self.unreadiness(id).await.unwrap_or_else(|error| Some((error.cause(), false)));
+    pub(super) async fn first_obstacle(&mut self, objects: &AwaitedObjects) -> Option<Obstacle> {
+        for id in objects.all.iter().filter(|id| is_awaited(id)) {
+            let may_vanish = objects.is_of_release && id.is_job();
+            let found = self.unreadiness(id, may_vanish).await;
+            let found = found.unwrap_or_else(|error| Some((error.cause(), false)));
             if let Some((reason, is_lasting)) = found {
                 return Some(Obstacle {
                     object: id.clone(),
@@ -38,9 +61,13 @@ impl Cluster {
     }
 
     /// Why an object is not ready, and whether it never will be.
-    async fn unreadiness(&mut self, id: &ObjectId) -> Result<Option<(String, bool)>, ApiError> {
+    async fn unreadiness(
+        &mut self,
+        id: &ObjectId,
+        may_vanish: bool,
+    ) -> Result<Option<(String, bool)>, ApiError> {
         let Some((_, object)) = self.find(id).await? else {
-            return Ok(Some(("it has been deleted".into(), true)));
+            return Ok((!may_vanish).then(|| ("it has been deleted".into(), true)));
         };
         if let Some(failure) =
             condition(&object, "Failed").filter(|it| id.kind == "Job" && it["status"] == "True")
@@ -55,9 +82,11 @@ impl Cluster {
         if lost_pods > 0 {
             continue_rollout(&self.client, &object).await?;
         }
-        let cause =
-            self.trouble_of_pods(id, &object).await?.map(|cause| format!("; {cause}")).unwrap_or_default();
-        Ok(Some((reason + &cause, false)))
+        let cause = match self.trouble_of_pods(id, &object).await? {
+            None => self.refusal_of_pods(id, &object).await?,
+            found => found,
+        };
+        Ok(Some((reason + &cause.map(|cause| format!("; {cause}")).unwrap_or_default(), false)))
     }
 
     /// How many Pods of a DaemonSet are on lost nodes.
@@ -81,6 +110,9 @@ impl Cluster {
     }
 
     async fn trouble_of_pods(&self, id: &ObjectId, workload: &Value) -> Result<Option<String>, ApiError> {
+        if id.kind == "Pod" {
+            return Ok(Some(trouble(workload)));
+        }
         let Some(labels) = workload["spec"]["selector"]["matchLabels"].as_object() else { return Ok(None) };
         let terms: Vec<String> =
             labels.iter().filter_map(|(name, value)| Some(format!("{name}={}", value.as_str()?))).collect();
@@ -92,6 +124,25 @@ impl Cluster {
             .find(|pod| !is_ready(pod) && pod["metadata"]["deletionTimestamp"].is_null())
             .map(trouble))
     }
+
+    /// Why the controller of a workload cannot create its Pods, such as a quota or Pod security.
+    async fn refusal_of_pods(&self, id: &ObjectId, workload: &Value) -> Result<Option<String>, ApiError> {
+        let message = |found: &Value| found["message"].as_str().map(str::to_owned);
+        if id.kind == "Deployment" || id.namespace.is_empty() {
+            return Ok(condition(workload, "ReplicaFailure").and_then(message));
+        }
+        let uid = workload["metadata"]["uid"].as_str().unwrap_or_default();
+        let selector = format!("fieldSelector=involvedObject.uid={uid},reason=FailedCreate");
+        let events = self
+            .client
+            .sample(&ObjectPath::collection("v1", "Event", &id.namespace)?, Some(&selector))
+            .await?;
+        Ok(events.iter().max_by_key(|event| event["lastTimestamp"].as_str()).and_then(message))
+    }
+}
+
+fn is_awaited(id: &ObjectId) -> bool {
+    AWAITED.contains(&(id.group(), &id.kind))
 }
 
 /// What an object lacks to be ready. The Pods of a DaemonSet on lost nodes cannot become ready.
@@ -121,13 +172,13 @@ fn shortfall(object: &Value, lost_pods: u64) -> Option<String> {
             status("updatedNumberScheduled"),
             status("numberAvailable"),
         ),
-        "Deployment" | "StatefulSet" if object["apiVersion"] == "apps/v1" => {
+        "Deployment" | "StatefulSet" => {
             // Pods of the former template count as available too.
             let former =
                 if is_rolled { status("replicas").saturating_sub(status("updatedReplicas")) } else { 0 };
             (replicas, status("updatedReplicas"), status("availableReplicas").saturating_sub(former))
         }
-        _ => return condition(object, "Ready").and_then(|_| lacks("Ready")),
+        _ => return None,
     };
     if object["metadata"]["generation"].as_u64() > Some(status("observedGeneration")) {
         return Some("its controller has not seen the change yet".into());
@@ -157,6 +208,21 @@ mod tests {
         assert_eq!(shortfall(&done, 0), None);
         done["metadata"]["generation"] = 3.into();
         assert!(shortfall(&done, 0).is_some());
+    }
+
+    #[test]
+    fn neither_custom_resources_nor_load_balancers_nor_claims_are_awaited() {
+        let awaits = |(api_version, kind)| {
+            is_awaited(&ObjectId::of(&json!({ "apiVersion": api_version, "kind": kind })))
+        };
+        let others = [
+            ("cert-manager.io/v1", "Certificate"),
+            ("apps.kruise.io/v1alpha1", "DaemonSet"),
+            ("v1", "Service"),
+            ("v1", "PersistentVolumeClaim"),
+        ];
+        assert_eq!(others.map(awaits), [false; 4]);
+        assert_eq!([("apps/v1", "DaemonSet"), ("batch/v1", "Job"), ("v1", "Pod")].map(awaits), [true; 3]);
     }
 
     #[test]

@@ -52,19 +52,24 @@ impl ReleaseState {
         })
     }
 
-    /// Whether Helm is changing the release, or was stopped while it did.
+    /// Whether Helm is changing or removing the release, or has stopped halfway. Helm upgrades no such release.
     pub fn is_pending(&self) -> bool {
-        self.status.starts_with("pending-")
+        self.status.starts_with("pending-") || self.is_being_removed()
     }
 
-    /// Whether the latest revision is that of a run that was killed. The caller's lock excludes a run that is still active.
+    /// Whether Helm has begun to uninstall the release. It stays so if a hook fails.
+    pub fn is_being_removed(&self) -> bool {
+        self.status == "uninstalling"
+    }
+
+    /// Whether a run has left the latest revision pending. The caller's lock excludes a run that is still active.
     pub fn is_interrupted(&self) -> bool {
-        self.is_pending() && self.inputs.is_some()
+        if self.is_being_removed() { self.is_own } else { self.is_pending() && self.inputs.is_some() }
     }
 
-    /// The latest revision, if it is an upgrade that has failed or was stopped.
+    /// The latest revision, if Helm will not upgrade from it, and so would leave its objects behind.
     pub fn unfinished_revision(&self) -> Option<u64> {
-        (self.revision != self.base).then_some(self.revision)
+        (self.revision != self.base || self.is_interrupted()).then_some(self.revision)
     }
 
     /// Whether somebody else has made the latest revision, for example by `helm rollback`.
@@ -146,6 +151,15 @@ mod tests {
             ReleaseState::of(&[revision(1, "deployed", &labels), revision(2, "pending-upgrade", &labels)])
                 .unwrap();
         assert!(by_hand.is_own && by_hand.is_pending() && !by_hand.is_interrupted() && by_hand.base == 1);
+    }
+
+    #[test]
+    fn only_the_files_own_release_is_recovered_from_a_failed_removal() {
+        let state = |labels: &str| ReleaseState::of(&[revision(1, "uninstalling", labels)]).unwrap();
+        let (own, theirs) = (state(&release_labels(None, "inputs")), state(""));
+        assert!(own.is_interrupted() && !own.is_deployed_from("inputs"));
+        assert_eq!(own.unfinished_revision(), Some(1));
+        assert!(theirs.is_pending() && !theirs.is_interrupted());
     }
 
     #[test]

@@ -107,7 +107,9 @@ impl Cluster {
         for decision in decisions.iter_mut().filter(|decision| decision.fate == ObjectFate::Deleted) {
             let Some((_, object)) = &decision.found else { continue };
             let protected = |what: &str| ObjectFate::Protected(what.into());
-            decision.fate = if order.is_absent {
+            decision.fate = if order.is_absent && object["metadata"]["deletionTimestamp"].is_string() {
+                ObjectFate::Deleted
+            } else if order.is_absent {
                 self.fate_of_absent(object, &leaving).await?
             } else if is_network || network.uses(object) {
                 protected("a part of the Pod network")

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::release::forget_interrupted;
 use super::{
-    ApplyProgress, Cluster, Inventory, ObjectComparison, ObjectFate, ObjectId, Objects, Obstacle,
-    ReleaseRecord, ReleaseState, RemovalOrder, failed,
+    ApplyProgress, AwaitedObjects, Cluster, Inventory, ObjectComparison, ObjectFate, ObjectId, Objects,
+    Obstacle, ReleaseRecord, ReleaseState, RemovalOrder, failed,
 };
 use crate::node::{NodeError, administrator};
 use crate::protocol::{Agent, Refusal, Request};
@@ -28,6 +28,28 @@ impl Request for LoadInventory {
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         let client = administrator(agent.context, None).await?;
         Ok(Inventory::load(&client).await?)
+    }
+}
+
+/// Returns each `group/version` and `group/version/Kind` that the cluster serves.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveServedApis;
+
+impl Request for ObserveServedApis {
+    type Answer = Vec<String>;
+    const NAME: &str = "manifests/ServedApis";
+    const DOING: &str = WORKING;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let client = administrator(agent.context, None).await?;
+        let mut names = Vec::new();
+        for version in client.all_served_versions().await.map_err(failed)? {
+            // Helm too does without the kinds of an API whose server is down.
+            let kinds = client.served_kinds(&version).await.unwrap_or_default();
+            names.extend(kinds.iter().map(|served| format!("{version}/{}", served.kind)));
+            names.push(version);
+        }
+        Ok(names)
     }
 }
 
@@ -85,7 +107,7 @@ impl Request for ApplyObjects {
 
 /// Returns the obstacle of the first object that is not ready. If lost nodes have stalled its update, continues that.
 #[derive(Serialize, Deserialize)]
-pub struct CheckReadiness(pub Vec<ObjectId>);
+pub struct CheckReadiness(pub AwaitedObjects);
 
 impl Request for CheckReadiness {
     type Answer = Option<Obstacle>;
@@ -121,7 +143,24 @@ impl Request for FinishEntry {
     }
 }
 
-/// Applies those objects of a release that differ, and returns the first obstacle.
+/// Records that the self-deleting Jobs of an entry must run again.
+#[derive(Serialize, Deserialize)]
+pub struct ForgetJobs {
+    pub entry: String,
+}
+
+impl Request for ForgetJobs {
+    type Answer = ();
+    const NAME: &str = "manifests/ForgetJobs";
+    const DOING: &str = WORKING;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let client = administrator(agent.context, None).await?;
+        Ok(Inventory::change(&client, |inventory| inventory.entry(&self.entry).jobs.clear()).await?)
+    }
+}
+
+/// Applies those objects of a release that differ or are missing, and returns the first obstacle.
 #[derive(Serialize, Deserialize)]
 pub struct RevertReleaseEdits(pub Objects);
 

@@ -1,0 +1,72 @@
+//! Compares the CRDs in a chart's directory `crds` with the cluster. Helm creates the missing ones when it installs a release, and never
+//! changes any.
+
+use lifecycle::addons::manifests::requests::CompareObjects;
+use lifecycle::addons::manifests::{ObjectComparison, ObjectId, ObjectOutcome, Objects};
+
+use super::compare::Comparison;
+use super::helm::Release;
+use super::note;
+use crate::FleetError;
+use crate::connection::Connection;
+use crate::drift::Difference;
+use crate::file::Chart;
+use crate::plan::Note;
+
+/// What becomes of these CRDs when a release is installed or upgraded.
+#[derive(Default)]
+pub(super) struct DefinitionChanges {
+    pub all: Vec<ObjectId>,
+    pub created: Vec<Difference>,
+    /// Names those that Helm leaves outdated or missing.
+    pub note: Option<Note>,
+}
+
+impl Comparison<'_> {
+    pub(super) fn definitions(
+        &mut self,
+        member: &Connection,
+        (release, chart): (Release<'_>, &Chart),
+        is_installed: bool,
+    ) -> Result<DefinitionChanges, FleetError> {
+        let definitions = match release.definitions(chart, &self.file.kubernetes_version) {
+            Ok(definitions) => definitions,
+            Err(error) => {
+                let message =
+                    format!("is not compared in the CRDs of its directory crds: {}", error.reason());
+                let note = note(release.name, message, "check these CRDs yourself".into());
+                return Ok(DefinitionChanges { note: Some(note), ..DefinitionChanges::default() });
+            }
+        };
+        self.provide(&definitions.objects);
+        let objects =
+            Objects { all: definitions.objects, namespace: release.namespace.into(), is_of_release: true };
+        let (mut changes, mut outdated) = (DefinitionChanges::default(), Vec::new());
+        for ObjectComparison { id, outcome, .. } in member.query(&CompareObjects(objects))? {
+            match outcome {
+                ObjectOutcome::Same => {}
+                _ if self.is_claimed(&id) => {}
+                _ if outcome.is_missing() && !is_installed => {
+                    changes.created.push(Difference::of_object(&id, "create"))
+                }
+                _ => outdated.push(id.name.clone()),
+            }
+            changes.all.push(id);
+        }
+        changes.note = (!outdated.is_empty()).then(|| {
+            let message = format!(
+                "has CRDs that differ from the cluster's, and that Helm does not update: {}",
+                outdated.join(", ")
+            );
+            note(
+                release.name,
+                message,
+                format!(
+                    "read the chart's notes on upgrades, then update them: {}",
+                    definitions.update_command
+                ),
+            )
+        });
+        Ok(changes)
+    }
+}

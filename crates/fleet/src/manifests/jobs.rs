@@ -1,0 +1,83 @@
+//! Decides when the Jobs of a manifest that delete themselves must run. The plan and the run both decide here.
+
+use lifecycle::addons::manifests::{InventoryEntry, ObjectComparison};
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+
+/// The digest of a Job that deletes itself when it has run.
+pub(super) fn digest_of_job(object: &Value) -> Option<String> {
+    let deletes_itself = object["kind"] == "Job" && object["spec"]["ttlSecondsAfterFinished"].is_number();
+    deletes_itself.then(|| {
+        Sha256::digest(object.to_string()).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    })
+}
+
+/// Makes such a Job stay. Other objects are returned as they are.
+pub(super) fn without_expiry(mut object: Value) -> Value {
+    if digest_of_job(&object).is_some() {
+        object["spec"].as_object_mut().map(|spec| spec.remove("ttlSecondsAfterFinished"));
+    }
+    object
+}
+
+/// Whether an object is such a Job, and has run as it is now.
+pub(super) fn has_run(record: &InventoryEntry, object: &Value) -> bool {
+    digest_of_job(object).is_some_and(|digest| record.jobs.contains(&digest))
+}
+
+/// Whether the Jobs that have run must run again, because objects that they may have set up are created once more.
+pub(super) fn must_run_again(
+    record: &InventoryEntry,
+    compared: &[ObjectComparison],
+    objects: &[Value],
+) -> bool {
+    // The record of a removed entry lists only the objects that have stayed.
+    let was_removed = (compared.iter().zip(objects))
+        .any(|(found, object)| has_run(record, object) && !record.objects.contains(&found.id));
+    let missing = compared.iter().filter(|found| found.outcome.is_missing() && !found.id.is_job());
+    missing.map(|found| &found.id).any(|id| was_removed || record.objects.contains(id) || id.calls_workload())
+}
+
+#[cfg(test)]
+mod tests {
+    use lifecycle::addons::manifests::{ObjectId, ObjectOutcome};
+    use serde_json::json;
+
+    use super::*;
+
+    const WEBHOOK: &str = "ValidatingWebhookConfiguration";
+
+    /// Decides for an entry with a Job that has run, when the record lists these kinds and the cluster lacks those.
+    fn runs_again(listed: &[&str], missing: &[&str]) -> bool {
+        let object = |kind| json!({ "apiVersion": "batch/v1", "kind": kind, "spec": { "ttlSecondsAfterFinished": 0 } });
+        let objects = ["Job", "Namespace", "ConfigMap", WEBHOOK].map(object);
+        let record = InventoryEntry {
+            objects: objects
+                .iter()
+                .map(ObjectId::of)
+                .filter(|id| listed.contains(&id.kind.as_str()))
+                .collect(),
+            jobs: objects.iter().filter_map(digest_of_job).collect(),
+            ..InventoryEntry::default()
+        };
+        let compare = |id: ObjectId| {
+            let is_missing = id.is_job() || missing.contains(&id.kind.as_str());
+            let outcome = if is_missing { ObjectOutcome::Missing } else { ObjectOutcome::Same };
+            ObjectComparison { id, outcome, kubectl_fields: None }
+        };
+        must_run_again(&record, &Vec::from_iter(objects.iter().map(ObjectId::of).map(compare)), &objects)
+    }
+
+    #[test]
+    fn jobs_run_again_after_a_removal_or_a_deletion() {
+        assert!(runs_again(&["Namespace"], &["ConfigMap"]));
+        assert!(runs_again(&["Job", "Namespace", "ConfigMap", WEBHOOK], &["Namespace", "ConfigMap"]));
+        assert!(runs_again(&["Job", "Namespace", "ConfigMap"], &[WEBHOOK]));
+    }
+
+    #[test]
+    fn jobs_do_not_run_again_for_an_entry_that_returns_or_grows() {
+        assert!(!runs_again(&["Namespace"], &[]));
+        assert!(!runs_again(&["Job", "Namespace", WEBHOOK], &["ConfigMap"]));
+    }
+}
