@@ -26,10 +26,10 @@ pub(crate) fn respell(mut text: String, bytes_left: &mut usize) -> String {
     let mut before_indenting = None;
     while let Some(rest) = bytes_left.checked_sub(text.len()) {
         *bytes_left = rest;
-        let (mut edits, error) = scan(&text);
+        let Scan { mut edits, error, is_in_brackets } = scan(&text);
         if edits.is_empty() {
             let Some(error) = error else { return text };
-            let Some(edit) = edit_for(&error, &text) else { break };
+            let Some(edit) = edit_for(&error, &text, is_in_brackets) else { break };
             if is_unindented_quote(&error) {
                 before_indenting.get_or_insert_with(|| text.clone());
             }
@@ -40,24 +40,30 @@ pub(crate) fn respell(mut text: String, bytes_left: &mut usize) -> String {
     before_indenting.unwrap_or(text)
 }
 
-/// Returns the edits for plain texts that end in a colon, up to the first error.
-fn scan(text: &str) -> (Vec<Edit>, Option<ScanError>) {
+/// What one pass of the parser has found, up to the first error.
+struct Scan {
+    /// The edits for plain texts that end in a colon.
+    edits: Vec<Edit>,
+    error: Option<ScanError>,
+    is_in_brackets: bool,
+}
+
+fn scan(text: &str) -> Scan {
     let (mut edits, mut styles) = (Vec::new(), Vec::new());
     for event in Parser::new_from_str_with_options(text, parser_options()) {
+        let is_in_brackets = styles.last() == Some(&StructureStyle::Flow);
         match event {
-            Err(error) => return (edits, Some(error)),
+            Err(error) => return Scan { edits, error: Some(error), is_in_brackets },
             Ok((Event::DocumentEnd, _)) => break,
             Ok((Event::SequenceStart(style, ..) | Event::MappingStart(style, ..), _)) => styles.push(style),
             Ok((Event::SequenceEnd | Event::MappingEnd, _)) => _ = styles.pop(),
-            Ok((Event::Scalar(value, ScalarStyle::Plain, ..), span))
-                if styles.last() == Some(&StructureStyle::Flow) =>
-            {
+            Ok((Event::Scalar(value, ScalarStyle::Plain, ..), span)) if is_in_brackets => {
                 edits.extend(with_colon(text, &value, span));
             }
             Ok(_) => {}
         }
     }
-    (edits, None)
+    Scan { edits, error: None, is_in_brackets: false }
 }
 
 fn with_colon(text: &str, value: &str, span: Span) -> Option<Edit> {
@@ -72,16 +78,16 @@ fn is_unindented_quote(error: &ScanError) -> bool {
 }
 
 /// The edit that removes an error, if go-yaml does not see one.
-fn edit_for(error: &ScanError, text: &str) -> Option<Edit> {
+fn edit_for(error: &ScanError, text: &str, is_in_brackets: bool) -> Option<Edit> {
     let offset = error.marker().byte_offset()?;
-    let (before, rest) = text.split_at_checked(offset)?;
+    let rest = text.get(offset..)?;
     let space_at = |offset: usize| (offset..offset, " ".to_owned());
     match error.kind() {
-        _ if is_unindented_quote(error) => {
-            let (above, _) = before.rsplit_once('\n')?;
-            let previous = above.trim_end().rsplit('\n').next()?;
-            let indent = previous.len() - previous.trim_start_matches([' ', '-']).len();
-            Some((above.len() + 1..above.len() + 1, " ".repeat(indent + 1)))
+        _ if is_unindented_quote(error) => indented(text, offset),
+        ErrorKind::TabInBlockIndentation if is_in_brackets => indented(text, offset),
+        // The header of a block scalar may stand right below its key.
+        ErrorKind::SimpleKeyExpected | ErrorKind::InvalidSimpleKey if rest.starts_with(['|', '>']) => {
+            Some(space_at(offset))
         }
         ErrorKind::PlainScalarStartsWithDashFlowIndicator if rest.starts_with('-') => {
             Some((offset..offset + 1, "'-'".into()))
@@ -94,6 +100,16 @@ fn edit_for(error: &ScanError, text: &str) -> Option<Edit> {
         }
         _ => None,
     }
+}
+
+/// The edit that indents the line at `offset` with spaces, deeper than the line above.
+fn indented(text: &str, offset: usize) -> Option<Edit> {
+    let (above, _) = text.get(..offset)?.rsplit_once('\n')?;
+    let previous = above.trim_end().rsplit('\n').next()?;
+    let depth = previous.len() - previous.trim_start_matches([' ', '-']).len();
+    let (start, line) = (above.len() + 1, text.get(above.len() + 1..)?);
+    let blanks = line.len() - line.trim_start_matches([' ', '\t']).len();
+    Some((start..start + blanks, " ".repeat(depth.max(blanks) + 1)))
 }
 
 /// Applies edits, which are in the order of the text.

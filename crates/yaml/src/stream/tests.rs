@@ -38,6 +38,7 @@ fn yaml_of_version_1_1_is_read_as_go_reads_it() {
             json!([["fd00::", "it's:"], {"b": "fd00::"}, "[c:]"]),
         ),
         ("- [b]#c\n- \"d\"#e", json!([["b"], "d"])),
+        ("- b: [\n\tc,\n\t]\n  d:\n  |\n    e", json!([{"b": ["c"], "d": "e\n"}])),
         ("- &b c\n- *b: d", json!(["c", {"c": "d"}])),
     ] {
         assert_eq!(read(text), Ok(vec![(1, expected)]), "{text:?}");
