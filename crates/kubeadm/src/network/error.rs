@@ -32,6 +32,9 @@ pub enum ManifestError {
     /// The plugin is known, but the manifest lacks a setting that its project's manifests have.
     #[error("{entry} is missing in it, or cannot be read: the Pod range has no place")]
     NoSettings { entry: &'static str },
+    /// The manifest of a named network differs from those that Kubewright can turn into that network.
+    #[error("Kubewright cannot adapt it, because {difference}")]
+    Unexpected { difference: String },
     /// The cluster uses IPv6, and the manifest does not enable it.
     #[error("this manifest of {title} is for IPv4 only, but the cluster has IPv6 addresses")]
     Ipv4Only { title: &'static str, help: &'static str },
@@ -46,6 +49,9 @@ impl ManifestError {
                 "give a manifest that contains the network plugin itself; manifests of operators are \
                               applied with: kubectl apply --server-side -f FILE"
                     .into()
+            }
+            Self::Unexpected { .. } => {
+                "name another version, or adapt the project's manifest yourself, and give its path instead of the name".into()
             }
             Self::Ipv4Only { help, .. } => (*help).to_owned(),
             Self::OldCni { .. } => "use a newer version of the plugin".into(),

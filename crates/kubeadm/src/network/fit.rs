@@ -98,17 +98,19 @@ fn flannel(manifest: &mut Manifest, ranges: &PodRanges, backend: Option<Value>) 
     let text = entries.get(FLANNEL).and_then(Value::as_str).unwrap_or_default();
     let mut settings: Value = serde_json::from_str(text).map_err(|_| missing())?;
     let fields = settings.as_object_mut().ok_or_else(missing)?;
+    // Flannel ignores the case of a key, so another spelling could override the one that is written here.
+    let mut set = |name: &str, value: Option<Value>| {
+        fields.retain(|key, _| !key.eq_ignore_ascii_case(name) || (key == name && value.is_some()));
+        fields.extend(value.map(|value| (name.to_owned(), value)));
+    };
     for (enable, network, range) in
         [("EnableIPv4", "Network", &ranges.v4), ("EnableIPv6", "IPv6Network", &ranges.v6)]
     {
-        fields.insert(enable.to_owned(), range.is_some().into());
-        match range {
-            Some(range) => fields.insert(network.to_owned(), range.as_str().into()),
-            None => fields.remove(network),
-        };
+        set(enable, Some(range.is_some().into()));
+        set(network, range.as_deref().map(Value::from));
     }
-    if let Some(backend) = backend {
-        fields.insert("Backend".to_owned(), backend);
+    if backend.is_some() {
+        set("Backend", backend);
     }
     entries.insert(FLANNEL.to_owned(), format!("{settings:#}\n").into());
     Ok(())
@@ -133,9 +135,12 @@ fn calico(
     }
     for (name, range) in [("CALICO_IPV4POOL_CIDR", &ranges.v4), ("CALICO_IPV6POOL_CIDR", &ranges.v6)] {
         let Some(range) = range else { continue };
-        let given = variables.iter().find(|it| it["name"] == name).and_then(|it| it["value"].as_str());
-        if keeps_pools(name, given, range, warnings) {
+        let given = variables.iter().find(|it| it["name"] == name).unwrap_or(&Value::Null);
+        if keeps_pools(name, given["value"].as_str(), range, warnings) {
             continue;
+        }
+        if !given["valueFrom"].is_null() {
+            warnings.push(format!("{name} takes its value from another object, and becomes {range}; to keep a pool, write it as the value"));
         }
         variables.retain(|variable| variable["name"] != name);
         variables.push(json!({ "name": name, "value": range }));

@@ -64,7 +64,11 @@ impl Manifest {
 /// The backend in a ConfigMap with Flannel's settings.
 pub(super) fn backend_in(config_map: &Value) -> Option<Value> {
     let mut settings: Value = serde_json::from_str(config_map["data"][FLANNEL].as_str()?).ok()?;
-    settings.get_mut("Backend").map(Value::take)
+    settings
+        .as_object_mut()?
+        .iter_mut()
+        .rfind(|(key, _)| key.eq_ignore_ascii_case("Backend"))
+        .map(|(_, it)| it.take())
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use super::known::{CHOICES, Choice, FLANNEL, Variant};
 use super::manifest::Manifest;
 use super::published::{Published, recognize};
 use crate::Context;
-use crate::config::object_file::add_images;
+use crate::config::object_file::{FILE_SIZE_LIMIT, add_images};
 
 /// The timeout for downloading a manifest.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
@@ -98,14 +98,25 @@ impl Source {
     ) -> Result<(BTreeSet<String>, Option<(PathBuf, String)>), NetworkError> {
         let (text, origin) = self.text(context).await?;
         let mut images = BTreeSet::new();
-        let manifest = Manifest::parse(&text).map_err(|source| NetworkError::Manifest { origin, source })?;
+        let failed = |source| NetworkError::Manifest { origin: origin.clone(), source };
+        let manifest = Manifest::parse(&text).map_err(failed)?;
+        self.check_fit(&manifest).map_err(failed)?;
         manifest.objects.iter().for_each(|object| add_images(object, &mut images));
         let Self::Known(choice, _) = self else { return Ok((images, None)) };
         Ok((images, Some((bundled_path(choice), text))))
     }
 
-    /// Reads the manifest. That of a bundle on this host has priority, unless the user has named another version.
+    /// Reads the manifest, and checks that it can become the named network.
     pub(super) async fn read(&self, context: Context<'_>) -> Result<LoadedManifest, NetworkError> {
+        let loaded = self.load(context).await?;
+        match self.check_fit(&loaded.manifest) {
+            Ok(()) => Ok(loaded),
+            Err(source) => Err(NetworkError::Manifest { origin: loaded.origin, source }),
+        }
+    }
+
+    /// The manifest of a bundle on this host has priority, unless the user has named another version.
+    async fn load(&self, context: Context<'_>) -> Result<LoadedManifest, NetworkError> {
         let parse = |(text, origin): (String, String)| match Manifest::parse(&text) {
             Ok(manifest) => Ok(LoadedManifest {
                 manifest,
@@ -190,7 +201,8 @@ async fn download(
     digest: Option<&'static str>,
 ) -> Result<String, NetworkError> {
     let failed = |source| NetworkError::Download { url: url.to_owned(), digest, source };
-    let text = context.fetch(url, DOWNLOAD_TIMEOUT).await.map_err(failed)?;
+    let content = context.fetch_at_most(url, FILE_SIZE_LIMIT, DOWNLOAD_TIMEOUT).await.map_err(failed)?;
+    let text = String::from_utf8_lossy(&content).into_owned();
     if is_wanted(&text, digest) { Ok(text) } else { Err(NetworkError::Changed { url: url.to_owned() }) }
 }
 
@@ -212,6 +224,15 @@ mod tests {
             ["cilium@v1.20.9", "cilium@v1.2.0"].map(|name| Source::parse(name).check_version().is_ok()),
             [true, false]
         );
+    }
+
+    #[test]
+    fn another_patch_release_of_cilium_replaces_every_image() {
+        let testbed = crate::testbed::Testbed::new(crate::testbed::fake_host::FakeHost::ready());
+        let (bundled, _) =
+            testbed.run(async |context| Source::parse("cilium@v1.20.99").for_bundle(context).await);
+        let (images, _) = bundled.unwrap();
+        assert!(images.len() > 1 && images.iter().all(|image| image.ends_with(":v1.20.99")), "{images:?}");
     }
 
     #[test]

@@ -17,6 +17,10 @@ use crate::config::object_file::{fields_at, kind};
 /// The annotation of workloads that reach the API servers at the control-plane endpoint, and move with it.
 const FOLLOWS_ENDPOINT: &str = "kubewright.dev/follows-endpoint";
 const WORKLOADS: [&str; 2] = ["DaemonSet", "Deployment"];
+/// The variable that turns on IP in IP in Calico's first pool.
+const IP_IN_IP: &str = "CALICO_IPV4POOL_IPIP";
+/// The flags with which Calico's probes check its BGP daemons.
+const BIRD_CHECKS: [&str; 4] = ["bird-live", "bird-ready", "bird6-live", "bird6-ready"];
 /// For each plugin: its variant, and the ConfigMap, key and value that turn the variant on.
 const SWITCHES: [(&Known, Variant, [&str; 3]); 2] = [
     (&CALICO, Variant::Vxlan, ["calico-config", "calico_backend", "vxlan"]),
@@ -69,26 +73,42 @@ pub(super) async fn choose(
 
 /// Turns a variant on in the plugin's usual manifest. `endpoint` is the cluster's `host:port`.
 pub(super) fn apply(manifest: &mut Manifest, variant: Variant, endpoint: &str) -> Result<(), ManifestError> {
-    let Some((_, _, [_, key, value])) = SWITCHES.into_iter().find(|(_, it, _)| *it == variant) else {
+    let Some((_, _, switch @ [map, key, value])) = SWITCHES.into_iter().find(|(_, it, _)| *it == variant)
+    else {
         return Ok(());
     };
-    manifest
-        .entries_with(key)
-        .ok_or(ManifestError::NoSettings { entry: key })?
-        .insert(key.into(), value.into());
-    for workload in manifest.objects.iter_mut().filter(|object| WORKLOADS.contains(&kind(object))) {
-        if variant == Variant::WithoutKubeProxy {
-            point_to(workload, endpoint);
-        } else if Agent::of(workload).is_some() {
-            containers(workload)
-                .filter(|container| container["name"] == CALICO.daemon_set)
-                .for_each(use_vxlan);
-        }
+    let is_settings = |object: &&mut Value| kind(object) == "ConfigMap" && object["metadata"]["name"] == map;
+    let setting =
+        manifest.objects.iter_mut().find(is_settings).and_then(|it| it.get_mut("data")?.get_mut(key));
+    *setting.ok_or_else(|| unexpected(format!("it has no ConfigMap {map} with {key}")))? = value.into();
+    if variant == Variant::Vxlan {
+        let node = manifest
+            .agent_mut()
+            .and_then(|agent| containers(agent).find(|it| it["name"] == CALICO.daemon_set));
+        let node = node.ok_or_else(|| unexpected(format!("it has no container {}", CALICO.daemon_set)))?;
+        return use_vxlan(node, switch);
     }
+    let workloads = manifest.objects.iter_mut().filter(|object| WORKLOADS.contains(&kind(object)));
+    workloads.for_each(|workload| point_to(workload, endpoint));
     Ok(())
 }
 
+fn unexpected(difference: String) -> ManifestError {
+    ManifestError::Unexpected { difference }
+}
+
 impl Source {
+    /// Checks that the manifest of a named network is of that plugin, and can become the named variant. Only the pinned version is
+    /// known to be.
+    pub(super) fn check_fit(&self, manifest: &Manifest) -> Result<(), ManifestError> {
+        let Self::Known(choice, _) = self else { return Ok(()) };
+        let (found, expected) = (manifest.agent()?.name(), choice.network.daemon_set);
+        if found != expected {
+            return Err(unexpected(format!("its DaemonSet is called {found}, not {expected}")));
+        }
+        apply(&mut manifest.clone(), choice.variant, "")
+    }
+
     /// Turns on IPv6 in the manifest of a named Cilium, if the cluster has both families.
     pub(super) fn fit_families(&self, manifest: &mut Manifest, ranges: &PodRanges) {
         if self.variant().is_some() && ranges.v4.is_some() && ranges.v6.is_some() {
@@ -100,13 +120,33 @@ impl Source {
 }
 
 /// Nodes in one subnet encapsulate too, because clouds drop packets from addresses that they do not know.
-fn use_vxlan(container: &mut Value) {
-    set_variables(container, [("CALICO_IPV4POOL_IPIP", "Never"), ("CALICO_IPV4POOL_VXLAN", "Always")]);
-    for probe in ["/livenessProbe/exec/command", "/readinessProbe/exec/command"] {
-        if let Some(Value::Array(words)) = container.pointer_mut(probe) {
-            words.retain(|word| word != "-bird-live" && word != "-bird-ready");
+fn use_vxlan(container: &mut Value, [map, key, _]: [&str; 3]) -> Result<(), ManifestError> {
+    let name = CALICO.daemon_set;
+    let variables = || container["env"].as_array().into_iter().flatten();
+    let is_from_switch = |source: &Value| source["name"] == map && source["key"] == key;
+    if !variables().any(|it| is_from_switch(&it["valueFrom"]["configMapKeyRef"])) {
+        return Err(unexpected(format!("{name} does not read {key} from the ConfigMap {map}")));
+    }
+    if !variables().any(|it| it["name"] == IP_IN_IP) {
+        return Err(unexpected(format!("{name} has no variable {IP_IN_IP}")));
+    }
+    set_variables(container, [(IP_IN_IP, "Never"), ("CALICO_IPV4POOL_VXLAN", "Always")]);
+    for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
+        if let Some(Value::Array(words)) = container.pointer_mut(&format!("/{probe}/exec/command")) {
+            words.retain(|word| !word.as_str().is_some_and(is_check_of_bird));
+        }
+        if container[probe].to_string().to_lowercase().contains("bird") {
+            return Err(unexpected(format!(
+                "the {probe} of {name} checks BIRD, which does not run with VXLAN"
+            )));
         }
     }
+    Ok(())
+}
+
+/// Calico writes these flags with one dash before v3.33, and with two since then.
+fn is_check_of_bird(word: &str) -> bool {
+    word.strip_prefix('-').is_some_and(|flag| BIRD_CHECKS.contains(&flag.trim_start_matches('-')))
 }
 
 /// Without kube-proxy, nothing serves the address of the Service `kubernetes` before the plugin runs.
@@ -179,17 +219,62 @@ mod tests {
         );
     }
 
+    const CALICO_MANIFEST: &str = "\
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: calico-config}, data: {calico_backend: bird}}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: calico-node}
+spec:
+  template:
+    spec:
+      hostNetwork: true
+      volumes: [{hostPath: {path: /etc/cni/net.d}}]
+      containers:
+      - name: calico-node
+        env:
+        - {name: CALICO_NETWORKING_BACKEND, valueFrom: {configMapKeyRef: {key: calico_backend, name: calico-config}}}
+        - {name: CALICO_IPV4POOL_IPIP, value: Always}
+        livenessProbe: {exec: {command: [check, -felix-live, -bird-live]}}
+        readinessProbe: {exec: {command: [check, -felix-ready, -bird-ready]}}
+";
+
     #[test]
     fn calico_with_vxlan_does_not_wait_for_bird() {
-        let mut container = json!({ "env": [{ "name": "CALICO_IPV4POOL_IPIP", "value": "Always" }], "readinessProbe": { "exec": { "command": ["/bin/calico-node", "-felix-ready", "-bird-ready"] } } });
-        use_vxlan(&mut container);
-        assert_eq!(
-            container["readinessProbe"]["exec"]["command"],
-            json!(["/bin/calico-node", "-felix-ready"])
-        );
-        assert_eq!(
-            container["env"],
-            json!([{ "name": "CALICO_IPV4POOL_IPIP", "value": "Never" }, { "name": "CALICO_IPV4POOL_VXLAN", "value": "Always" }])
-        );
+        for spelling in ["-bird", "--bird", "--bird6"] {
+            let mut manifest = Manifest::parse(&CALICO_MANIFEST.replace("-bird", spelling)).unwrap();
+            apply(&mut manifest, Variant::Vxlan, "").unwrap();
+            assert_eq!(manifest.objects[0]["data"]["calico_backend"], "vxlan");
+            let container = &manifest.agent().unwrap().pod()["containers"][0];
+            assert_eq!(container["livenessProbe"]["exec"]["command"], json!(["check", "-felix-live"]));
+            assert_eq!(container["readinessProbe"]["exec"]["command"], json!(["check", "-felix-ready"]));
+            assert_eq!(container["env"][1], json!({ "name": IP_IN_IP, "value": "Never" }));
+            assert_eq!(container["env"][2], json!({ "name": "CALICO_IPV4POOL_VXLAN", "value": "Always" }));
+        }
+    }
+
+    #[test]
+    fn a_named_network_whose_manifest_lacks_what_is_edited_is_refused() {
+        let built_in = |known: &Known| known.published().unwrap().text().unwrap();
+        let (calico, cilium) =
+            (("calico-vxlan", CALICO_MANIFEST), ("cilium-without-kube-proxy", built_in(&CILIUM)));
+        let flannel = ("flannel-host-gw", built_in(&super::super::known::FLANNEL));
+        for ((name, text), [usual, changed], expected) in [
+            (calico, ["-bird-live", "--checks=BIRD"], "the livenessProbe of calico-node checks BIRD"),
+            (calico, ["{calico_backend:", "{backend:"], "no ConfigMap calico-config with calico_backend"),
+            (calico, ["{name: calico-config}", "{name: other}"], "no ConfigMap calico-config"),
+            (calico, ["key: calico_backend", "key: other"], "does not read calico_backend"),
+            (calico, ["POOL_IPIP", "POOL_TUNNEL"], "has no variable CALICO_IPV4POOL_IPIP"),
+            (calico, ["- name: calico-node", "- name: node"], "no container calico-node"),
+            (calico, ["{name: calico-node}", "{name: node}"], "is called node, not calico-node"),
+            (cilium, ["kube-proxy-replacement:", "other:"], "cilium-config with kube-proxy-replacement"),
+            (flannel, ["kube-flannel-ds", "flannel"], "is called flannel, not kube-flannel-ds"),
+        ] {
+            let check = |text: &str| Source::parse(name).check_fit(&Manifest::parse(text).unwrap());
+            check(text).unwrap();
+            let message = check(&text.replace(usual, changed)).unwrap_err().to_string();
+            assert!(message.contains(expected), "{message}");
+        }
     }
 }

@@ -135,3 +135,19 @@ fn pools_that_were_chosen_for_the_range_stay() {
         assert_eq!(warnings.is_empty(), is_kept);
     }
 }
+
+#[test]
+fn settings_in_another_spelling_do_not_override_those_of_the_cluster() {
+    let settings = r#"{"network": "10.1.0.0/16", "enableIPv6": true, "ipv6network": "fd00::/56", "backend": {"Type": "udp"}}"#;
+    let mut flannel = manifest("kube-flannel-ds", "", &format!("{FLANNEL}: '{settings}'"));
+    assert_eq!(flannel.flannel_backend(), Some(json!({ "Type": "udp" })));
+    fit(&mut flannel, &ranges("10.9.0.0/16"), Some(json!({ "Type": "host-gw" }))).unwrap();
+    assert_eq!(
+        serde_json::from_str::<Value>(flannel.entries_with(FLANNEL).unwrap()[FLANNEL].as_str().unwrap())
+            .unwrap(),
+        json!({ "Network": "10.9.0.0/16", "EnableIPv4": true, "EnableIPv6": false, "Backend": { "Type": "host-gw" } })
+    );
+    let indirect = "{name: CALICO_IPV4POOL_CIDR, valueFrom: {configMapKeyRef: {name: c, key: pool}}}";
+    let warnings = fit(&mut manifest("calico-node", indirect, ""), &ranges("10.9.0.0/16"), None).unwrap();
+    assert!(warnings[0].starts_with("CALICO_IPV4POOL_CIDR takes its value from another object"));
+}
