@@ -58,6 +58,8 @@ pub struct Draft {
     pub endpoint: Option<String>,
     /// The Pod network to install.
     pub network: Option<String>,
+    /// The entries of the field `manifests`.
+    pub manifests: Vec<Value>,
     /// The provider that encrypts resources in etcd, and these resources.
     pub encryption: Option<(ProviderChoice, Vec<String>)>,
     /// The files that belong beside the cluster file.
@@ -78,6 +80,7 @@ impl Draft {
             kubernetes_version: Release::newest().tag(),
             endpoint: None,
             network: None,
+            manifests: Vec::new(),
             encryption: None,
             companions: Vec::new(),
             kubeadm: Vec::new(),

@@ -71,6 +71,13 @@ impl Draft {
                 format!("network: {}", scalar(network)),
             );
         }
+        if !self.manifests.is_empty() {
+            let entries: String = self.manifests.iter().map(manifest_item).collect();
+            section(
+                "Add-ons, in the order in which they are applied. Charts need helm on this machine.",
+                format!("manifests:{entries}"),
+            );
+        }
         if let Some(encryption) = &self.encryption {
             section("These resources are encrypted in etcd, with a new key.", encryption_line(encryption));
         }
@@ -113,6 +120,15 @@ pub fn item(host: &HostSpec) -> String {
     ];
     let lines = fields.into_iter().filter_map(|(name, value)| Some(format!("{name}: {}", flow(&value?))));
     format!("- {}", lines.collect::<Vec<_>>().join("\n  "))
+}
+
+/// Formats an entry as an item of the `manifests` list, on lines of its own, with its name first and its values last.
+fn manifest_item(entry: &Value) -> String {
+    let mut fields: Vec<_> = entry.as_object().into_iter().flatten().collect();
+    fields.sort_by_key(|(name, _)| (*name != "name", *name == "values"));
+    let text: String =
+        fields.into_iter().map(|(name, value)| yaml::to_string(&json!({ name: value }))).collect();
+    format!("\n- {}", text.strip_suffix('\n').unwrap_or(&text).replace('\n', "\n  "))
 }
 
 fn ssh(ssh: &Ssh) -> Option<Value> {

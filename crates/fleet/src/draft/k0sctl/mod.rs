@@ -2,6 +2,7 @@
 //!
 //! Based on the README of k0sctl, the configuration reference of k0s, and the parsers of both.
 
+mod charts;
 mod environment;
 mod flags;
 mod hosts;
@@ -68,6 +69,7 @@ pub fn from_k0sctl(
     };
     draft.use_own_certificates(CERTIFICATES, &place);
     draft.leave_out_refused(&place);
+    charts::convert(&file, root.at("spec.k0s.config.spec.extensions.helm"), &mut draft);
     note_unset(&file, &root, false, &filled.unset, &mut draft);
     draft.notes.extend(file.rest());
     if let Some(first) = others.first() {

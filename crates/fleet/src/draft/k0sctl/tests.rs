@@ -258,7 +258,7 @@ fn settings_beside_their_place_are_named() {
 fn a_list_without_equivalent_needs_one_note() {
     let charts = "[{name: a, values: b, bgp: {enabled: false}}, {name: c, chartname: d}]";
     let (_, draft) = with_settings(&format!(
-        "{{network: {{provider: calico}}, extensions: {{helm: {{repositories: [{{name: r}}], charts: {charts}}}}}}}"
+        "{{network: {{provider: calico}}, extensions: {{other: {{repositories: [{{name: r}}], charts: {charts}}}}}}}"
     ));
     check_notes(&draft, &["k.yaml:7:54: spec.k0s.config.spec.extensions has no equivalent"]);
 }
@@ -370,4 +370,63 @@ fn what_k0sctl_refuses_is_refused_with_its_line() {
         "k.yaml:8:10: 10.0.0.1 is another host already, see k.yaml:6:10",
     );
     check_refusal(&format!("{text}    privateAddress: 10.0.0.1/24\n"), "\"10.0.0.1/24\" is no IP address");
+}
+
+/// Imports a cluster with these repositories and charts, and returns its entries as they are in the new file.
+fn with_charts(repositories: &str, charts: &str) -> (serde_json::Value, Draft) {
+    let helm = format!("{{repositories: [{repositories}], charts: [{charts}]}}");
+    let (_, draft) =
+        with_settings(&format!("{{network: {{provider: calico}}, extensions: {{helm: {helm}}}}}"));
+    let text = draft.to_yaml("k.bundle");
+    assert!(!text.contains("314159") && !notes(&draft).concat().contains("314159"), "{text}");
+    (yaml::parse_documents(&text).unwrap()[0].root.to_json()["manifests"].take(), draft)
+}
+
+#[test]
+fn charts_become_entries_in_their_order() {
+    let (entries, draft) = with_charts(
+        "{name: corp, url: 'https://example.org/charts'}",
+        r#"{name: a, chartname: 'oci://example.org/a', version: 2.0.0, order: 1, timeout: 20m, values: ''},
+           {name: b, chartname: corp/shop, version: 1.0.0, namespace: apps, values: "web: {level: warn, page: \"x\\n\\nz\\n\"}"}"#,
+    );
+    let expected = json!([
+        {
+            "name": "b", "chart": "shop", "repository": "https://example.org/charts", "version": "1.0.0", "namespace": "apps",
+            "timeout": "10m", "values": { "web": { "level": "warn", "page": "x\n\nz\n" } },
+        },
+        { "name": "a", "chart": "oci://example.org/a", "version": "2.0.0", "timeout": "20m" },
+    ]);
+    assert_eq!(entries, expected);
+    check_notes(&draft, &[]);
+}
+
+#[test]
+fn logins_and_charts_that_cannot_be_written_get_notes() {
+    for repository in [
+        "url: 'https://example.org', username: anna, password: '314159'",
+        "url: 'https://anna:314159@example.org'",
+    ] {
+        let (entries, draft) = with_charts(
+            &format!("{{name: corp, {repository}}}"),
+            "{name: a, chartname: corp/a, version: 1.0.0}",
+        );
+        assert_eq!(entries[0]["repository"], "https://example.org");
+        assert!(notes(&draft).concat().ends_with("give them to: helm repo add corp https://example.org"));
+    }
+    for (fields, reason) in [
+        ("chartname: /srv/a.tgz", "it is a file on the hosts"),
+        ("chartname: 'oci://example.org/a'", "it has no version"),
+        ("chartname: 'oci://example.org/a', version: 1.0.0, values: '[1]'", "not one map"),
+        (
+            "chartname: 'oci://example.org/a', version: 1.0.0, values: 'adminPassword: x314159'",
+            "may have a secret",
+        ),
+    ] {
+        let (entries, draft) = with_charts("", &format!("{{name: a, {fields}}}"));
+        let notes = notes(&draft).concat();
+        assert!(
+            entries.is_null() && notes.contains(reason) && notes.ends_with("add it under manifests"),
+            "{notes}"
+        );
+    }
 }
