@@ -9,6 +9,8 @@
 
 #[path = "fleet/batches.rs"]
 mod batches;
+#[path = "fleet/dense_input.rs"]
+mod dense_input;
 #[path = "fleet/machines.rs"]
 mod machines;
 #[path = "fleet/processors.rs"]

@@ -4,7 +4,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, Request, Response, StatusCode, Uri, header};
-use http_body_util::{BodyExt, Limited};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
 use kube::client::Body;
 use thiserror::Error;
 use tokio::task::JoinHandle;
@@ -62,29 +62,31 @@ pub type Proxies<'a> = dyn Fn(&str, u16) -> Option<String> + 'a;
 
 /// Fetches a text; the server's certificate is checked against the host's trust store.
 pub async fn fetch_text(url: &str, limit: Duration, proxies: &Proxies<'_>) -> Result<String, FetchError> {
-    fetch_at_most(url, SIZE_LIMIT, limit, proxies).await
+    Ok(String::from_utf8_lossy(&fetch_at_most(url, SIZE_LIMIT, limit, proxies).await?).into_owned())
 }
 
-/// Like [`fetch_text`], for a text of up to `size` bytes.
+/// Like [`fetch_text`], for any content of up to `size` bytes, which is a multiple of 1 MiB.
 pub async fn fetch_at_most(
     url: &str,
     size: usize,
     limit: Duration,
     proxies: &Proxies<'_>,
-) -> Result<String, FetchError> {
-    let text = async {
+) -> Result<Vec<u8>, FetchError> {
+    let content = async {
         let answer = follow(&Question::get(url), proxies).await?;
         let status = answer.status.as_u16();
         if !answer.status.is_success() {
             return Err(FetchError::Status { url: answer.url, status });
         }
         let body = Limited::new(answer.body, size).collect().await;
-        let bytes =
-            body.map_err(|e| FetchError::Connection { url: answer.url, reason: e.to_string() })?.to_bytes();
-        Ok(String::from_utf8_lossy(&bytes).into_owned())
+        body.map(|body| body.to_bytes().into()).map_err(|e| {
+            let too_large = format!("it is larger than {} MiB", size >> 20);
+            let reason = if e.is::<LengthLimitError>() { too_large } else { e.to_string() };
+            FetchError::Connection { url: answer.url, reason }
+        })
     };
     let timed_out = |_| FetchError::TimedOut { url: url.to_owned(), limit };
-    tokio::time::timeout(limit, text).await.map_err(timed_out)?
+    tokio::time::timeout(limit, content).await.map_err(timed_out)?
 }
 
 /// An HTTPS request.

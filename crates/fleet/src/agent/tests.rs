@@ -57,6 +57,16 @@ fn a_request_may_arrive_in_parts() {
     assert_eq!(responses(&[], &lines), ["\n", "\n", NULL, NULL]);
 }
 
+/// As JSON, the objects of an entry can be larger than their files, because quotes and line ends are escaped.
+#[test]
+fn a_request_may_be_twice_as_large_as_an_entry() {
+    let part = format!("+{}", " ".repeat(crate::session::LARGEST_PART_BYTES));
+    let mut lines =
+        vec![part.as_str(); 2 * crate::file::MANIFESTS_SIZE_LIMIT / crate::session::LARGEST_PART_BYTES];
+    lines.push("=\"confirm\"");
+    assert_eq!(responses(&[], &lines).last().unwrap(), NULL);
+}
+
 #[test]
 fn a_line_that_is_no_request_is_refused_and_the_session_continues() {
     for line in [

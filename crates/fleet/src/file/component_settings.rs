@@ -100,7 +100,7 @@ impl ClusterFile {
             .and_then(|text| user_file::documents(path, &text));
         let documents = parsed.map_err(|fault| warnings.push(fault)).ok();
         let Some(documents) = documents else { return warnings };
-        warnings.extend(user_file::duplicates(path, &documents));
+        warnings.extend(user_file::strict_duplicates(path, &documents));
         warnings.extend(user_file::second_document(path, &documents));
         let Some(root) = documents.first().map(|document| &document.root) else {
             warnings.push(user_file::fault(path, None, "the file is empty"));

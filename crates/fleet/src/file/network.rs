@@ -62,8 +62,11 @@ impl Network {
             // The letter may stand in a comment, where it does no harm.
             Err(fault) => return Ok(vec![fault]),
         };
-        let documents = user_file::documents(path, &text).map_err(|fault| vec![fault])?;
-        Ok(user_file::duplicates(path, &documents))
+        yaml::StreamReader::default()
+            .yaml_or_json(&text)
+            .map_err(|e| vec![user_file::syntax_fault(path, &e)])?;
+        // The hosts accept more than the reader that finds duplicates.
+        Ok(user_file::duplicates(path, &user_file::documents(path, &text).unwrap_or_default()))
     }
 }
 

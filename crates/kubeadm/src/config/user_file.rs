@@ -58,7 +58,8 @@ pub fn syntax_fault(path: &Path, error: &ParseError) -> Fault {
             message.strip_prefix(&position.unwrap_or_default()).unwrap_or(&message).to_owned()
         }
     };
-    fault(path, error.span(), format!("it is not valid YAML: {reason}"))
+    let is_limit = matches!(error, ParseError::TooLarge { .. } | ParseError::TooManyNodes { .. });
+    fault(path, error.span(), if is_limit { reason } else { format!("it is not valid YAML: {reason}") })
 }
 
 /// Parses a file, and returns the documents that are not empty.
@@ -68,8 +69,14 @@ pub fn documents(path: &Path, text: &str) -> Result<Vec<Document>, Fault> {
     Ok(documents)
 }
 
-/// One fault for each field that stands twice, so that its first value is lost.
+/// One fault for each field that stands twice, so that its first value is lost. A field may override one that `<<` has merged.
 pub fn duplicates(path: &Path, documents: &[Document]) -> Vec<Fault> {
+    let keys = documents.iter().flat_map(Document::repeated_keys);
+    keys.map(|key| fault_of_problem(path, &key.into())).collect()
+}
+
+/// Like [`duplicates`], for the components of Kubernetes, whose strict readers also reject a field that overrides a merged one.
+pub fn strict_duplicates(path: &Path, documents: &[Document]) -> Vec<Fault> {
     let keys = documents.iter().flat_map(|document| &document.duplicates);
     keys.map(|key| fault_of_problem(path, &key.into())).collect()
 }

@@ -127,8 +127,13 @@ impl Context<'_> {
         fetch_text(url, limit, &|host, port| self.proxy_for(host, port)).await
     }
 
-    /// Like [`Self::fetch`], for a text of up to `size` bytes.
-    pub async fn fetch_at_most(&self, url: &str, size: usize, limit: Duration) -> Result<String, FetchError> {
+    /// Like [`Self::fetch`], for any content of up to `size` bytes.
+    pub async fn fetch_at_most(
+        &self,
+        url: &str,
+        size: usize,
+        limit: Duration,
+    ) -> Result<Vec<u8>, FetchError> {
         fetch_at_most(url, size, limit, &|host, port| self.proxy_for(host, port)).await
     }
 

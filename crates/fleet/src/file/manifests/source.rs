@@ -13,17 +13,20 @@ use lifecycle::addons::manifests::ObjectId;
 use serde::Deserialize;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
+use yaml::{ParseError, StreamReader};
 
 use crate::file::described::Described;
 
 /// The size limit of an entry, in bytes. Its objects reach a host in one message.
-pub const MANIFESTS_SIZE_LIMIT: usize = 24 << 20;
+pub const MANIFESTS_SIZE_LIMIT: usize = object_file::FILE_SIZE_LIMIT;
+/// A host parses JSON of at most 128 levels, and a request has some levels of its own.
+const NESTING_LIMIT: usize = 100;
 /// Links can lead in a circle.
 const DEPTH_LIMIT: usize = 12;
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 
-/// Downloads the text at a URL, or says why that failed.
-pub type Download<'a> = &'a dyn Fn(&str) -> Result<String, String>;
+/// Downloads the content at a URL, or says why that failed.
+pub type Download<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
 
 /// Where the objects of an entry come from.
 #[derive(Clone, Debug, Deserialize)]
@@ -68,16 +71,17 @@ impl ManifestSource {
             beside.parent().unwrap_or(Path::new("")).join(&self.written)
         };
         let fault = |message: String| vec![user_file::fault(&place, None, message)];
-        let mut objects = Vec::new();
+        let (mut objects, mut reader) = (Vec::new(), StreamReader::default());
         if self.is_url() {
-            let text = download(&self.written).map_err(|reason| fault(kubeadm::secrets::value(&reason)))?;
-            let found = hexadecimal(&Sha256::digest(&text));
+            let content =
+                download(&self.written).map_err(|reason| fault(kubeadm::secrets::value(&reason)))?;
+            let found = hexadecimal(&Sha256::digest(&content));
             if !digest.is_some_and(|digest| digest.eq_ignore_ascii_case(&found)) {
                 return Err(fault(format!(
                     "its digest is {found}, not that of the field sha256; find out why before you change the field"
                 )));
             }
-            objects = parse(&place, text.as_bytes())?;
+            objects = parse(&mut reader, &place, &content).map_err(|fault| vec![fault])?;
         } else {
             let is_manifest = |file: &PathBuf| {
                 *file == place
@@ -85,21 +89,11 @@ impl ManifestSource {
                         .extension()
                         .is_some_and(|it| EXTENSIONS.iter().any(|known| it.eq_ignore_ascii_case(known)))
             };
-            let mut size = 0;
             for file in
                 files_below(host, &place, 0).map_err(|fault| vec![fault])?.into_iter().filter(is_manifest)
             {
-                let content = Secret::new(
-                    host.read_text(&file).map_err(|e| vec![unreadable(&file, &e)])?.unwrap_or_default(),
-                );
-                size += content.expose().len();
-                if size > MANIFESTS_SIZE_LIMIT {
-                    return Err(fault(format!(
-                        "it has more than {} MiB; split it into several entries",
-                        MANIFESTS_SIZE_LIMIT >> 20
-                    )));
-                }
-                objects.extend(parse(&file, content.expose())?);
+                let content = read_file(host, &file).map_err(|fault| vec![fault])?;
+                objects.extend(parse(&mut reader, &file, content.expose()).map_err(|fault| vec![fault])?);
             }
         }
         if objects.is_empty() {
@@ -142,22 +136,60 @@ pub(super) fn files_below(host: &dyn Observe, path: &Path, depth: usize) -> Resu
     }
 }
 
-fn parse(path: &Path, content: &[u8]) -> Result<Vec<Value>, Vec<Fault>> {
-    let fault = |message: String| vec![user_file::fault(path, None, message)];
+/// Reads a file of objects or values. UTF-16 becomes UTF-8.
+pub(super) fn read_file(host: &dyn Observe, path: &Path) -> Result<Secret<Vec<u8>>, Fault> {
+    let too_large =
+        || user_file::fault(path, None, format!("it is larger than {} MiB", MANIFESTS_SIZE_LIMIT >> 20));
+    match host.read_text(path).map(|content| content.map(Secret::new)) {
+        Ok(Some(content)) if content.expose().len() > MANIFESTS_SIZE_LIMIT => Err(too_large()),
+        Ok(Some(content)) => Ok(content),
+        Ok(None) => Err(user_file::fault(path, None, "there is no such file")),
+        Err(error) if error.is_too_large() => Err(too_large()),
+        Err(error) => Err(unreadable(path, &error)),
+    }
+}
+
+/// The fault for a file that cannot be parsed. `remedy` says what to do if the files of its entry exceed a limit.
+pub(super) fn parse_fault(path: &Path, error: &ParseError, remedy: &str) -> Fault {
+    let fault = user_file::syntax_fault(path, error);
+    let excess = match error {
+        ParseError::TooLarge { limit, .. } => format!("{} MiB", limit >> 20),
+        ParseError::TooManyNodes { .. } => format!("{} keys and values", yaml::MAX_NODES),
+        _ => return fault,
+    };
+    Fault { message: format!("with this file, the entry has more than {excess}; {remedy}"), ..fault }
+}
+
+fn parse(reader: &mut StreamReader, path: &Path, content: &[u8]) -> Result<Vec<Value>, Fault> {
+    let fault = |message: String| user_file::fault(path, None, message);
     if path.file_stem().is_some_and(|stem| stem.eq_ignore_ascii_case("kustomization")) {
         return Err(fault(
             "kustomize is not run; name its result instead: kubectl kustomize DIRECTORY >FILE".into(),
         ));
     }
-    let text = user_file::text(path, content).map_err(|fault| vec![fault])?;
-    let documents = user_file::documents(path, &text).map_err(|fault| vec![fault])?;
-    let duplicates = user_file::duplicates(path, &documents);
-    if !duplicates.is_empty() {
-        return Err(duplicates);
+    let (text, encoding_fault) = match user_file::text(path, content) {
+        Ok(text) => (text, None),
+        Err(fault) => (user_file::text(path, String::from_utf8_lossy(content).as_bytes())?, Some(fault)),
+    };
+    let parsed = object_file::parse_next(reader, &text);
+    // A letter in another encoding does no harm in a comment.
+    let is_changed = |object: &Value| object.to_string().contains(char::REPLACEMENT_CHARACTER);
+    if let Some(fault) =
+        encoding_fault.filter(|_| !parsed.as_ref().is_ok_and(|all| !all.iter().any(is_changed)))
+    {
+        return Err(fault);
     }
-    let mut objects =
-        object_file::of_documents(documents).map_err(|error: ObjectFileError| fault(error.to_string()))?;
+    let mut objects = parsed.map_err(|error| match error {
+        ObjectFileError::Yaml(error) => parse_fault(path, &error, "split it into several entries"),
+        other => fault(other.to_string()),
+    })?;
     for object in &mut objects {
+        if depth(object) > NESTING_LIMIT {
+            return Err(fault(format!(
+                "{}: its values are nested more than {NESTING_LIMIT} levels deep",
+                ObjectId::of(object)
+            )));
+        }
         // An exported object has these, and the API server would take them for conditions.
         fields_at(object, &["metadata"]).into_iter().for_each(|metadata| {
             metadata.retain(|name, _| !["uid", "resourceVersion"].contains(&name.as_str()))
@@ -169,6 +201,15 @@ fn parse(path: &Path, content: &[u8]) -> Result<Vec<Value>, Vec<Fault>> {
         }
     }
     Ok(objects)
+}
+
+/// How many levels of maps and lists a value has.
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
+        _ => 0,
+    }
 }
 
 /// Moves `stringData` to `data`, or server-side apply would never remove its keys. Returns a key whose value is not text, which
@@ -195,3 +236,6 @@ fn encode_secret(secret: &mut Value) -> Result<(), String> {
     data.extend(plain.iter().map(encoded));
     Ok(())
 }
+
+#[cfg(test)]
+mod tests;

@@ -6,26 +6,32 @@ use host::Observe;
 use host::diagnostic::Fault;
 use kubeadm::config::user_file;
 use serde_json::{Value, json};
+use yaml::{Span, StreamReader};
 
+use super::source::{parse_fault, read_file};
 use crate::file::named_file::NamedFile;
 
 /// Reads and merges files of values.
 pub(super) fn read(files: &mut [NamedFile], beside: &Path, host: &dyn Observe) -> Result<Value, Vec<Fault>> {
-    let mut values = json!({});
+    let (mut values, mut reader) = (json!({}), StreamReader::default());
     for file in files {
-        file.read(host, beside).map_err(|fault| vec![fault])?;
-        let text = user_file::text(&file.path, file.content.expose()).map_err(|fault| vec![fault])?;
-        let documents = user_file::documents(&file.path, &text).map_err(|fault| vec![fault])?;
-        let duplicates = user_file::duplicates(&file.path, &documents);
-        if !duplicates.is_empty() {
-            return Err(duplicates);
+        file.path = beside.parent().unwrap_or(Path::new("")).join(&file.path);
+        merge(&mut values, &read_one(&mut reader, &file.path, host).map_err(|fault| vec![fault])?);
+    }
+    Ok(values)
+}
+
+/// Helm merges the documents of a file first, so a null that a later document replaces removes nothing from earlier files.
+fn read_one(reader: &mut StreamReader, path: &Path, host: &dyn Observe) -> Result<Value, Fault> {
+    let text = user_file::text(path, read_file(host, path)?.expose())?;
+    let remedy = "leave out the values that the chart has by default";
+    let mut values = json!({});
+    for document in reader.yaml(&text).map_err(|error| parse_fault(path, &error, remedy))? {
+        if !document.value.is_object() {
+            let span = Span { line: document.first_line, column: 1 };
+            return Err(user_file::fault(path, Some(span), "values must be a map"));
         }
-        for document in documents.iter().map(|document| document.root.to_json()) {
-            if !document.is_object() {
-                return Err(vec![file.fault("values must be a map".into())]);
-            }
-            merge(&mut values, &document);
-        }
+        merge(&mut values, &document.value);
     }
     Ok(values)
 }
