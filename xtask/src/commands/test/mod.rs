@@ -3,6 +3,7 @@
 mod differential;
 mod end_to_end;
 mod lints;
+mod other_tools;
 pub mod releases;
 mod report;
 mod requirements;
@@ -127,7 +128,7 @@ fn build_components_meanwhile(mut progress: &Progress) {
     }
 }
 
-/// Gives the program and the kubeadm of the two newest releases the same input.
+/// Gives the program and the kubeadm of the two newest releases the same input, and does the same with kubectl and Helm.
 fn compare(
     lab: &Lab,
     set: &ComponentSet,
@@ -157,6 +158,8 @@ fn compare(
         };
         differential::run(older, &mut report)?;
     }
+    tell("manifests and values against kubectl and Helm");
+    other_tools::run(&set.kubectl, &mut report)?;
     Ok(report)
 }
 

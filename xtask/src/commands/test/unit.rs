@@ -56,7 +56,7 @@ fn running(line: &str) -> Option<String> {
 }
 
 /// Parses `test tests::name ... ok`. Ignored tests count as absent.
-fn result(line: &str) -> Option<(&str, bool)> {
+pub fn result(line: &str) -> Option<(&str, bool)> {
     let (name, outcome) = line.strip_prefix("test ")?.split_once(" ... ")?;
     match outcome.trim() {
         "ok" => Some((name, true)),
