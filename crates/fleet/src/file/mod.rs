@@ -57,6 +57,7 @@ pub(crate) use features::add_argument;
 pub use host_spec::{Argument, Effect, HostSpec, Role, Ssh, State, Taint};
 pub(crate) use labels::fault as label_fault;
 pub use manifests::{Chart, MANIFESTS_SIZE_LIMIT, ManifestEntry, Manifests};
+pub(crate) use manifests::{ChartSource, DownloadedChart, RemoteChart};
 pub(crate) use node::TAINTS;
 pub use reference::reference;
 pub use schema::schema;
@@ -287,6 +288,7 @@ impl ClusterFile {
         let problems = |all: &[yaml::Problem]| {
             all.iter().map(|it| user_file::fault_of_problem(path, it)).collect::<Vec<_>>()
         };
+        let duplicates = document.repeated_keys().map(yaml::Problem::from).collect();
         let mut root = document.root;
         let misplaced = groups::name(&mut root);
         if !misplaced.is_empty() {
@@ -296,7 +298,6 @@ impl ClusterFile {
         }
         // Decode before merging the groups, so that a fault in a group is reported only once.
         let written = yaml::decode_node::<Self>(&root).map_err(|all| refused(problems(&all)))?;
-        let duplicates = document.duplicates.iter().map(yaml::Problem::from).collect();
         let surplus = [written.unknown, duplicates].concat();
         if !surplus.is_empty() {
             return Err(refused(problems(&surplus)));

@@ -20,6 +20,7 @@ use super::{ClusterFile, State};
 use crate::FleetError;
 
 pub use chart::Chart;
+pub(crate) use chart::{ChartSource, DownloadedChart, RemoteChart};
 pub use source::{Download, MANIFESTS_SIZE_LIMIT, ManifestSource};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
@@ -46,11 +47,11 @@ described! {
         #[changes(Rolling, "The release is upgraded.")]
         #[serde(default)]
         pub chart: Option<Chart>,
-        /// The URL of the chart's repository.
+        /// The URL of the chart's repository, or an oci:// address. The logins of `helm repo add` and `helm registry login` are used.
         #[changes(Rolling)]
         #[serde(default)]
         pub repository: Option<String>,
-        /// The exact version of a chart from a repository or a registry.
+        /// The exact version of a chart from a repository or a registry. An oci:// address that ends with @sha256:DIGEST needs none.
         #[changes(Rolling, "The release is upgraded.")]
         #[serde(default)]
         pub version: Option<String>,
@@ -116,9 +117,9 @@ impl ManifestEntry {
         entry.and_then(|entry| entry.timeout).map_or(DEFAULT_TIMEOUT, |timeout| timeout.or_zero())
     }
 
-    /// Whether a run waits until the objects of an entry are ready. The file may no longer have the entry.
-    pub(crate) fn waits(entry: Option<&Self>) -> bool {
-        entry.and_then(|entry| entry.wait).unwrap_or(true)
+    /// Whether a run waits until the objects of an entry are ready.
+    pub(crate) fn waits(&self) -> bool {
+        self.wait.unwrap_or(true)
     }
 
     /// The objects of an entry that is not a chart.
@@ -131,8 +132,10 @@ impl ManifestEntry {
         let name = &self.name;
         let is_present = self.state == State::Present;
         let is_url = self.from.as_ref().is_some_and(ManifestSource::is_url);
-        let is_remote = self.repository.is_some() || self.chart.as_ref().is_some_and(Chart::is_url);
-        let is_digest = |text: &String| text.len() == 64 && text.chars().all(|c| c.is_ascii_hexdigit());
+        let repository_and_version = [self.repository.as_deref(), self.version.as_deref()];
+        let remote = self.chart.as_ref().and_then(|chart| chart.remote(repository_and_version));
+        let chart_digest = remote.as_ref().and_then(RemoteChart::digest);
+        let is_digest = |text: &str| text.len() == 64 && text.chars().all(|c| c.is_ascii_hexdigit());
         let is_exact = |text: &String| {
             text.split(['-', '+']).next().is_some_and(|numbers| {
                 numbers.trim_start_matches('v').split('.').all(|it| it.parse::<u64>().is_ok())
@@ -187,8 +190,22 @@ impl ManifestEntry {
             ),
             (
                 "chart",
-                is_present && is_remote && !self.version.as_ref().is_some_and(is_exact),
+                is_present
+                    && remote.is_some()
+                    && !self.version.as_ref().map_or(chart_digest.is_some(), is_exact),
                 "a chart that is downloaded needs an exact version, such as 3.13.0".into(),
+            ),
+            (
+                "chart",
+                is_present && chart_digest.is_some_and(|text| !is_digest(text)),
+                "a digest has 64 hexadecimal digits".into(),
+            ),
+            (
+                "repository",
+                is_present
+                    && self.repository.as_ref().is_some_and(|url| !url.is_empty())
+                    && self.chart.as_ref().is_some_and(Chart::is_url),
+                "a chart with a whole address needs no repository".into(),
             ),
             (
                 "values",
@@ -214,11 +231,10 @@ impl ManifestEntry {
             source.read(path, host, (download, self.sha256.as_deref()))?;
         }
         if let Some(chart) = &mut self.chart {
+            let repository_and_version = [self.repository.as_deref(), self.version.as_deref()];
             let mut values = values::read(&mut self.values_files, path, host)?;
             self.values.iter().for_each(|own| values::merge(&mut values, own));
-            chart
-                .read(path, host, [self.repository.as_deref(), self.version.as_deref()], values)
-                .map_err(|fault| vec![fault])?;
+            chart.read(path, host, repository_and_version, values).map_err(|fault| vec![fault])?;
         }
         Ok(())
     }
@@ -267,5 +283,7 @@ impl ClusterFile {
     }
 }
 
+#[cfg(test)]
+mod other_tools;
 #[cfg(test)]
 mod tests;

@@ -79,7 +79,63 @@ fn a_charts_inputs_follow_its_files_and_merged_values() {
             .chart
             .unwrap()
     };
-    assert_eq!(chart("one").values.expose(), r#"{"a":{"b":1,"c":[2],"d":null}}"#);
+    assert_eq!(chart("one").values.expose(), concat!(r#"{"a":{"b":1,"c":[2],"d":null}}"#, "\n"));
     assert_eq!(chart("one").inputs.expose(), chart("one").inputs.expose());
     assert_ne!(chart("one").inputs.expose(), chart("two").inputs.expose());
+}
+
+fn inputs(fields: &str, files: &[(&str, &str)]) -> String {
+    read(&format!("{{name: a, {fields}}}"), files).unwrap().remove(0).chart.unwrap().inputs.expose().clone()
+}
+
+#[test]
+fn inputs_are_those_that_existing_releases_have_stored() {
+    let large = "x".repeat((2 << 20) + 5);
+    let files = [
+        ("chart/Chart.yaml", "name: a"),
+        ("chart/large", &large),
+        ("chart/.helmignore", "large"),
+        ("a.tgz", "packed"),
+    ];
+    for (fields, expected) in [
+        ("chart: chart", "6f67ec46b50b8a27e1e73c141ddd27e5a9fd4bc7e03f8201ee8c9ef0c09c758d {}"),
+        ("chart: a.tgz", "715061174bd99feb06b08a66e3e77389f14344f63fbe95d1ac9345d5060d80f6 {}"),
+        (
+            "chart: shop, repository: 'https://example.org/', version: 1.0.0, values: {b: 1}",
+            r#"--repo=https://example.org/ --version=1.0.0 -- shop {"b":1}"#,
+        ),
+        ("chart: 'oci://example.org/shop', version: 1.0.0", "--version=1.0.0 -- oci://example.org/shop {}"),
+        (
+            "chart: 'oci://example.org/shop', repository: '', version: 1.0.0",
+            "--repo= --version=1.0.0 -- oci://example.org/shop {}",
+        ),
+    ] {
+        assert_eq!(inputs(fields, &files), expected);
+    }
+}
+
+#[test]
+fn a_release_whose_values_helm_may_have_dropped_is_upgraded() {
+    for (length, ending) in [(4095, "}"), (4096, "}\n"), (4097, "}"), (8192, "}\n")] {
+        let text = "x".repeat(length - r#"{"a":""}"#.len());
+        assert!(inputs(&format!("chart: a.tgz, values: {{a: {text}}}"), &[("a.tgz", "")]).ends_with(ending));
+    }
+}
+
+#[test]
+fn a_chart_in_a_registry_has_a_version_or_a_digest() {
+    let whole = inputs("chart: 'oci://example.org/charts/shop', version: 1.0.0", &[]);
+    assert_eq!(inputs("chart: shop, repository: 'oci://example.org/charts/', version: 1.0.0", &[]), whole);
+    let pinned = format!("oci://example.org/shop@sha256:{}", "0a".repeat(32));
+    assert_eq!(inputs(&format!("chart: '{pinned}'"), &[]), format!("-- {pinned} {{}}"));
+    for (fields, expected) in [
+        (format!("chart: '{pinned}', version: latest"), "needs an exact version"),
+        (format!("chart: '{}'", pinned.replace("oci", "https")), "needs an exact version"),
+        ("chart: shop, repository: 'oci://example.org'".into(), "needs an exact version"),
+        (format!("chart: '{pinned}0'"), "a digest has 64"),
+        (format!("chart: '{pinned}', repository: 'oci://example.org'"), "needs no repository"),
+    ] {
+        let message = read(&format!("{{name: a, {fields}}}"), &[]).unwrap_err();
+        assert!(message.contains(expected), "{fields}: {message}");
+    }
 }
