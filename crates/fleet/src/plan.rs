@@ -233,10 +233,14 @@ impl Plan {
         self.down.contains(node) || self.drains.forecast.begun.contains(node)
     }
 
-    /// The removals of nodes whose hosts respond, at one [place](Step::place) of a run. Those that are out of service come first.
+    /// The steps that have one [place](Step::place) in a run.
+    pub(crate) fn steps_at(&self, place: Action) -> Vec<&Step> {
+        self.steps.iter().filter(|step| step.place(&self.down) == place).collect()
+    }
+
+    /// The removals at one place, of nodes whose hosts respond. Those that are out of service come first.
     pub(crate) fn removals(&self, place: Action) -> Vec<&Step> {
-        let is_removal = |step: &&Step| step.place(&self.down) == place;
-        let mut removals: Vec<&Step> = self.steps.iter().filter(is_removal).collect();
+        let mut removals = self.steps_at(place);
         removals.sort_by_key(|step| (!self.down.contains(&step.host), !self.is_out_of_service(&step.host)));
         removals
     }

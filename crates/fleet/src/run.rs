@@ -146,8 +146,7 @@ impl Fleet<'_> {
         run.each(Action::RenewCertificates, PARALLEL_STEPS);
         run.each(Action::LeaveCertificates, PARALLEL_STEPS);
         run.each(Action::ScheduleBackups, 1);
-        run.each(Action::ApplyManifests, 1);
-        run.each(Action::RemoveManifests, 1);
+        run.all(&run.order.plan.steps_at(Action::ApplyManifests), 1);
         run.each(Action::SizeAddons, 1);
         run.all(&run.order.plan.removals(Action::Remove), 1);
         // Reset control-plane nodes one at a time, so that their members leave etcd cleanly for as long as possible.

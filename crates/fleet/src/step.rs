@@ -31,8 +31,12 @@ impl Step {
     /// The action whose place in a run this step has. A node that is `down` is removed before the add-ons change, because they may
     /// wait for it. Other nodes leave afterwards, because a changed add-on may be what lets them be drained.
     pub(crate) fn place(&self, down: &BTreeSet<String>) -> Action {
-        let is_lost = self.action == Action::Remove && down.contains(&self.host);
-        if is_lost { Action::FinishRemoval } else { self.action }
+        match self.action {
+            Action::Remove if down.contains(&self.host) => Action::FinishRemoval,
+            // The steps of `manifests` have an order of their own.
+            Action::RemoveManifests => Action::ApplyManifests,
+            action => action,
+        }
     }
 }
 

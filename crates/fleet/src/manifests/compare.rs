@@ -35,6 +35,8 @@ pub(super) struct Comparison<'a> {
     pub provided: BTreeSet<String>,
     /// The kinds that these entries define.
     pub kinds: ProvidedKinds,
+    /// The entries that the cluster rejects for now, and that no earlier step could cure.
+    pub blocked: BTreeSet<String>,
     pub changes: ManifestChanges,
 }
 
@@ -54,13 +56,14 @@ impl ManifestChanges {
             wanted: BTreeMap::new(),
             provided: BTreeSet::new(),
             kinds: ProvidedKinds::default(),
+            blocked: BTreeSet::new(),
             changes: Self::default(),
         };
         entries
             .iter()
             .filter(|entry| entry.state == State::Present)
             .try_for_each(|entry| comparison.entry(entry))?;
-        let Comparison { inventory, wanted, mut changes, .. } = comparison;
+        let Comparison { inventory, wanted, blocked, mut changes, .. } = comparison;
         let Some(member) = member else { return Ok(changes) };
         let (wanted, mut deleted) = (wanted.into_keys().collect(), BTreeSet::new());
         for record in inventory.entries.iter().rev() {
@@ -71,6 +74,7 @@ impl ManifestChanges {
                 dropped.differences().map(|found| (Action::RemoveManifests, record.name.clone(), found)),
             );
         }
+        changes.postpone(&blocked, entries);
         Ok(changes)
     }
 }
@@ -133,6 +137,7 @@ impl<'a> Comparison<'a> {
                 }
                 // The definition of a custom resource may be about to change.
                 ObjectOutcome::Refused { reason, is_lasting } => {
+                    self.note_rejection(entry, !is_lasting);
                     (reason, is_lasting && !self.provided.contains(id.group()))
                 }
                 outcome => {
@@ -141,8 +146,8 @@ impl<'a> Comparison<'a> {
                 }
             };
             // The entry's own changes may bring the definition or the webhook of a custom resource.
-            let follows_changes = !self.changes.steps.is_empty()
-                || (self.provided.contains(id.group()) && !differences.is_empty());
+            let follows_changes =
+                self.follows_changes() || (self.provided.contains(id.group()) && !differences.is_empty());
             let reason = format!("{id}: {reason}");
             if is_lasting {
                 self.changes.refusals.push(fault(&entry.name, reason))
@@ -161,6 +166,18 @@ impl<'a> Comparison<'a> {
         };
         self.claim(entry, objects.iter().map(ObjectId::of).map(placed), objects);
         objects.iter().map(|object| Difference::of_object(&ObjectId::of(object), "create")).collect()
+    }
+
+    /// Whether an earlier entry changes the cluster first.
+    pub fn follows_changes(&self) -> bool {
+        self.changes.steps.iter().any(|(_, entry, _)| !self.blocked.contains(entry))
+    }
+
+    /// Notes an entry whose objects the cluster `rejects_for_now`, as it does while a webhook is down.
+    pub fn note_rejection(&mut self, entry: &ManifestEntry, rejects_for_now: bool) {
+        if rejects_for_now && !self.follows_changes() {
+            self.blocked.insert(entry.name.clone());
+        }
     }
 
     /// Records a failed dry run whose cause may be the state of the cluster.

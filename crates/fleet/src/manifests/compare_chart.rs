@@ -42,6 +42,8 @@ impl<'a> Comparison<'a> {
         }
         let failed = |error: HelmError| FleetError::helm(name, error.reason());
         let of_base = release.objects(member, state.base).map_err(failed)?;
+        let edits = ReleaseEdits::observe(member, release, &of_base)?;
+        self.note_rejection(entry, edits.are_rejected_for_now());
         if let Some(revision) = state.unfinished_revision() {
             self.changes
                 .notes
@@ -52,7 +54,6 @@ impl<'a> Comparison<'a> {
                 .next_revision(entry, chart, Some(&state), &present, ReleaseEdits::default())
                 .map(Some);
         }
-        let edits = ReleaseEdits::observe(member, release, &of_base)?;
         self.changes.notes.extend(edits.notes(name));
         // Charts may render random values, so unchanged inputs are not rendered again.
         if !state.is_deployed_from(chart.inputs.expose()) || edits.need_upgrade() {
@@ -121,7 +122,7 @@ impl<'a> Comparison<'a> {
         match error {
             HelmError::Failed(reason) if is_available(chart) => {
                 let cause = outdated.map(|note| format!("; the chart {}; {}", note.message, note.help));
-                self.doubt(entry, reason + &cause.unwrap_or_default(), !self.changes.steps.is_empty());
+                self.doubt(entry, reason + &cause.unwrap_or_default(), self.follows_changes());
             }
             error => self.changes.faults.push(fault(&entry.name, error.reason())),
         }

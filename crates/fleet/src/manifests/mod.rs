@@ -17,6 +17,8 @@ mod provided_kinds;
 mod release_edits;
 mod rendering;
 
+use std::collections::BTreeSet;
+
 use host::diagnostic::Fault;
 use lifecycle::addons::manifests::requests::{IdentifyObjects, ObserveRelease};
 use lifecycle::addons::manifests::{ObjectId, Objects, ReleaseState};
@@ -25,6 +27,7 @@ use serde_json::Value;
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::drift::Difference;
+use crate::file::{ManifestEntry, State};
 use crate::plan::{Action, Note};
 use helm::Release;
 
@@ -57,6 +60,23 @@ impl ManifestChanges {
         };
         [&self.refusals, &self.doubts, &self.curable].into_iter().flatten().map(warning).collect()
     }
+
+    /// Moves the steps of `blocked` entries behind those that may cure them, because the webhook that is down may belong to a later
+    /// entry. An entry that is merely dropped is not removed early: a blocked one may be its replacement.
+    fn postpone(&mut self, blocked: &BTreeSet<String>, entries: &[ManifestEntry]) {
+        let is_absent =
+            |name: &String| entries.iter().any(|it| it.name == *name && it.state == State::Absent);
+        let may_cure = |(action, name, _): &(Action, String, _)| {
+            !blocked.contains(name) && (*action == Action::ApplyManifests || is_absent(name))
+        };
+        let is_held_up = self.steps.iter().any(|(_, name, _)| blocked.contains(name));
+        if is_held_up && self.steps.iter().any(may_cure) {
+            self.steps.sort_by_key(|step| !may_cure(step));
+            let is_blocked =
+                |doubt: &mut Fault| doubt.place.as_ref().is_some_and(|name| blocked.contains(name));
+            self.curable.extend(self.doubts.extract_if(.., is_blocked));
+        }
+    }
 }
 
 impl Connection {
@@ -77,4 +97,34 @@ fn fault(entry: &str, message: String) -> Fault {
 /// A note in the plan about an entry.
 fn note(entry: &str, message: String, help: String) -> Note {
     Note { host: None, field: format!("manifests.{entry}"), message, help }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// The order of these steps while the entry `shop` is blocked, and whether its failed dry run still refuses the plan.
+    fn order(steps: &[(Action, &str)]) -> (Vec<String>, bool) {
+        let entries: Vec<ManifestEntry> =
+            serde_json::from_value(json!([{ "name": "absent", "state": "absent" }])).unwrap();
+        let mut changes = ManifestChanges {
+            steps: steps.iter().map(|(action, name)| (*action, (*name).to_owned(), Vec::new())).collect(),
+            doubts: vec![fault("shop", "its webhook is down".into())],
+            ..ManifestChanges::default()
+        };
+        changes.postpone(&["shop".into()].into(), &entries);
+        (changes.steps.into_iter().map(|(_, name, _)| name).collect(), !changes.doubts.is_empty())
+    }
+
+    #[test]
+    fn a_blocked_entry_follows_changed_and_absent_entries_but_not_dropped_ones() {
+        let (apply, remove) = (Action::ApplyManifests, Action::RemoveManifests);
+        let (names, is_refused) =
+            order(&[(apply, "shop"), (apply, "policy"), (remove, "dropped"), (remove, "absent")]);
+        assert_eq!((names.join(" ").as_str(), is_refused), ("policy absent shop dropped", false));
+        let (names, is_refused) = order(&[(apply, "shop"), (remove, "dropped")]);
+        assert_eq!((names.join(" ").as_str(), is_refused), ("shop dropped", true));
+    }
 }

@@ -28,6 +28,11 @@ impl ReleaseEdits {
         self.0.iter().any(|found| found.outcome.is_missing() && found.id.calls_workload())
     }
 
+    /// Whether the state of the cluster has made a dry run fail.
+    pub fn are_rejected_for_now(&self) -> bool {
+        self.0.iter().any(|found| matches!(found.outcome, ObjectOutcome::Refused { is_lasting: false, .. }))
+    }
+
     /// What undoing the edits of the objects that `stay` changes.
     pub fn differences(self, stays: impl Fn(&ObjectId) -> bool) -> Vec<Difference> {
         let staying = self.0.into_iter().filter(|found| stays(&found.id));
