@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use lifecycle::addons::manifests::requests::CheckReadiness;
-use lifecycle::addons::manifests::{AwaitedObjects, ObjectId, Obstacle};
+use lifecycle::addons::manifests::{ObjectId, Obstacle};
 use lifecycle::agent::reach::{Port, Protocol, Reach, Target};
 use lifecycle::agent::requests::ProbeTargets;
 use lifecycle::function_check::API_SERVICE_PORT;
@@ -91,8 +91,7 @@ impl Fleet<'_> {
     /// A cluster without kube-proxy has nothing to wait for.
     fn wait_for_kube_proxy(&self, site: Site<'_>) -> Result<Option<Obstacle>, FleetError> {
         let timeout = POD_TIMEOUT.saturating_mul(u32::try_from(self.file.hosts.len()).unwrap_or(u32::MAX));
-        let request = CheckReadiness(AwaitedObjects { all: vec![daemon_set()], is_of_release: false });
-        let left = site.wait(timeout, || site.connection.query(&request))?;
+        let left = site.wait(timeout, || site.connection.query(&CheckReadiness(vec![daemon_set()])))?;
         Ok(left.filter(|obstacle| !obstacle.is_lasting))
     }
 }

@@ -265,8 +265,6 @@ impl Plan {
         for step in &self.steps {
             all.entry(step.host.as_str()).or_default().1.push(step);
         }
-        // A plan that another release has saved may list the actions in another order.
-        all.values_mut().for_each(|(_, steps)| steps.sort_by_key(|step| step.action));
         // A saved plan of another release may order the actions differently.
         all.values_mut().for_each(|(_, steps)| steps.sort_by_key(|step| step.action));
         all

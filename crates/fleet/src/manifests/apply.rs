@@ -8,12 +8,12 @@ use lifecycle::addons::manifests::requests::{
     RemoveObjects,
 };
 use lifecycle::addons::manifests::{
-    AwaitedObjects, DEFINITION, InventoryEntry, ObjectId, Objects, Obstacle, ReleaseRecord, RemovalOrder,
+    DEFINITION, InventoryEntry, ObjectId, Objects, Obstacle, ReleaseRecord, RemovalOrder,
 };
 use serde_json::Value;
 
 use super::dropped::{Dropped, ReleaseFate};
-use super::jobs::{digest_of_job, has_run, must_run_again, without_expiry};
+use super::jobs::{digest_of_job, has_run, must_run_again, repeated_jobs, without_expiry};
 use crate::FleetError;
 use crate::apply::Site;
 use crate::file::{ManifestEntry, State};
@@ -79,12 +79,13 @@ impl<'a> EntryRun<'a> {
     }
 
     fn apply_objects(&self, entry: &ManifestEntry) -> Result<(), FleetError> {
-        let record = self.update_record(entry)?;
+        let record = self.reset_jobs(entry)?;
         let due: Vec<_> =
             entry.objects().iter().filter(|object| !has_run(&record, object)).cloned().collect();
         // A Job that deletes itself could vanish before its failure is seen, so it gets that setting last.
-        let all = self.apply_all(entry, &Vec::from_iter(due.iter().cloned().map(without_expiry)))?;
-        self.wait_until_ready(entry, AwaitedObjects { all, is_of_release: false })?;
+        let applied = self.apply_all(entry, &Vec::from_iter(due.iter().cloned().map(without_expiry)))?;
+        let request = CheckReadiness(entry.awaited(&applied));
+        self.wait(|| self.site.connection.query(&request))?;
         self.apply_all(
             entry,
             &Vec::from_iter(due.into_iter().filter(|object| digest_of_job(object).is_some())),
@@ -93,21 +94,25 @@ impl<'a> EntryRun<'a> {
         self.site.connection.query(&FinishEntry { entry: self.name.into(), jobs })
     }
 
-    /// Returns the record of a manifest, without the Jobs that must run again. That is stored before any object is created, because a
-    /// resumed run could no longer find it out.
-    fn update_record(&self, entry: &ManifestEntry) -> Result<InventoryEntry, FleetError> {
+    /// Forgets or deletes the Jobs that must run again, and returns the entry's record. This precedes the creation of any object,
+    /// because a resumed run would not find those objects missing.
+    fn reset_jobs(&self, entry: &ManifestEntry) -> Result<InventoryEntry, FleetError> {
         let member = self.site.connection;
         let mut record = member.query(&LoadInventory)?.find(self.name).cloned().unwrap_or_default();
         // The plan has found that the release does not exist.
         if record.release.is_some() {
             self.record_release(None)?;
         }
-        if !record.jobs.is_empty() {
+        if entry.objects().iter().any(|object| object["kind"] == "Job") {
             let compared = member.query(&CompareObjects(entry.with_namespace(entry.objects())))?;
             if must_run_again(&record, &compared, entry.objects()) {
                 member.query(&ForgetJobs { entry: self.name.into() })?;
                 record.jobs.clear();
             }
+            self.remove(RemovalOrder {
+                objects: repeated_jobs(member, &compared)?,
+                ..RemovalOrder::default()
+            })?;
         }
         Ok(record)
     }
@@ -121,17 +126,6 @@ impl<'a> EntryRun<'a> {
             Ok(progress.obstacle)
         })?;
         Ok(applied)
-    }
-
-    /// Waits for the objects of a manifest or a chart. Later entries need the kinds of CRDs, also if the entry says `wait: false`.
-    pub(super) fn wait_until_ready(
-        &self,
-        entry: &ManifestEntry,
-        mut objects: AwaitedObjects,
-    ) -> Result<(), FleetError> {
-        objects.all.retain(|id| entry.waits() || id.kind == DEFINITION);
-        let request = CheckReadiness(objects);
-        self.wait(|| self.site.connection.query(&request))
     }
 
     /// Deletes those objects of an order that may be deleted, and waits until they no longer exist.
@@ -158,6 +152,11 @@ impl<'a> EntryRun<'a> {
 }
 
 impl ManifestEntry {
+    /// Those objects of this entry that a run checks. Later entries need the kinds of CRDs, also with `wait: false`.
+    pub(super) fn awaited(&self, objects: &[ObjectId]) -> Vec<ObjectId> {
+        objects.iter().filter(|id| self.waits() || id.kind == DEFINITION).cloned().collect()
+    }
+
     /// Objects of this entry, with the namespace of those that name none.
     pub(super) fn with_namespace(&self, objects: &[Value]) -> Objects {
         Objects { all: objects.to_vec(), namespace: self.namespace().into(), is_of_release: false }

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::dropped::Dropped;
 use super::helm::Release;
-use super::jobs::{has_run, must_run_again};
+use super::jobs::{has_run, must_run_again, repeated_jobs};
 use super::provided_kinds::ProvidedKinds;
 use super::{ManifestChanges, fault, note};
 use crate::FleetError;
@@ -122,10 +122,12 @@ impl<'a> Comparison<'a> {
         if must_run_again(&record, &compared, entry.objects()) {
             record.jobs.clear();
         }
+        let repeated = repeated_jobs(member, &compared)?;
         let (mut is_recorded, mut differences) = (record.is_finished && record.release.is_none(), Vec::new());
         for (ObjectComparison { id, outcome, kubectl_fields }, _) in
             compared.into_iter().zip(entry.objects()).filter(|(_, object)| !has_run(&record, object))
         {
+            let outcome = if repeated.contains(&id) { ObjectOutcome::Missing } else { outcome };
             is_recorded &= record.objects.contains(&id);
             self.changes.notes.extend(kubectl_fields.map(|fields| kubectl_note(&entry.name, &id, fields)));
             let (reason, is_lasting) = match outcome {
@@ -146,8 +148,8 @@ impl<'a> Comparison<'a> {
                 }
             };
             // The entry's own changes may bring the definition or the webhook of a custom resource.
-            let follows_changes =
-                self.follows_changes() || (self.provided.contains(id.group()) && !differences.is_empty());
+            let follows_changes = !self.changes.steps.is_empty()
+                || (self.provided.contains(id.group()) && !differences.is_empty());
             let reason = format!("{id}: {reason}");
             if is_lasting {
                 self.changes.refusals.push(fault(&entry.name, reason))
@@ -168,14 +170,10 @@ impl<'a> Comparison<'a> {
         objects.iter().map(|object| Difference::of_object(&ObjectId::of(object), "create")).collect()
     }
 
-    /// Whether an earlier entry changes the cluster first.
-    pub fn follows_changes(&self) -> bool {
-        self.changes.steps.iter().any(|(_, entry, _)| !self.blocked.contains(entry))
-    }
-
     /// Notes an entry whose objects the cluster `rejects_for_now`, as it does while a webhook is down.
     pub fn note_rejection(&mut self, entry: &ManifestEntry, rejects_for_now: bool) {
-        if rejects_for_now && !self.follows_changes() {
+        if rejects_for_now && self.changes.steps.iter().all(|(_, earlier, _)| self.blocked.contains(earlier))
+        {
             self.blocked.insert(entry.name.clone());
         }
     }

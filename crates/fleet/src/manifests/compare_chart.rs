@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::compare::{Comparison, of_field};
 use super::definitions::DefinitionChanges;
 use super::helm::{HelmError, Release, is_available};
-use super::release_edits::ReleaseEdits;
+use super::release_edits::{ReleaseEdits, ReleaseJobs};
 use super::rendering::ChartTarget;
 use super::{fault, note};
 use crate::FleetError;
@@ -32,17 +32,18 @@ impl<'a> Comparison<'a> {
             return self.next_revision(entry, chart, None, &[], ReleaseEdits::default()).map(Some);
         };
         if state.is_pending() && !state.is_interrupted() {
-            let is_never_deployed = state.is_being_removed() || state.revision == 1;
-            let verb = if is_never_deployed { "uninstall" } else { "rollback" };
             let message = format!(
-                "somebody else's helm is changing the release, or was stopped; wait, or run: helm {verb} --namespace {namespace} {name}"
+                "somebody else's helm is changing the release, or was stopped; wait, or run: helm rollback --namespace {namespace} {name} {}",
+                state.base
             );
             self.changes.faults.push(fault(name, message));
             return Ok(None);
         }
         let failed = |error: HelmError| FleetError::helm(name, error.reason());
         let of_base = release.objects(member, state.base).map_err(failed)?;
-        let edits = ReleaseEdits::observe(member, release, &of_base)?;
+        let is_current = state.is_deployed_from(chart.inputs.expose());
+        let jobs = if is_current { ReleaseJobs::of(&self.inventory, name) } else { ReleaseJobs::LeftAlone };
+        let edits = ReleaseEdits::observe(member, release, &of_base, jobs)?;
         self.note_rejection(entry, edits.are_rejected_for_now());
         if let Some(revision) = state.unfinished_revision() {
             self.changes
@@ -56,7 +57,7 @@ impl<'a> Comparison<'a> {
         }
         self.changes.notes.extend(edits.notes(name));
         // Charts may render random values, so unchanged inputs are not rendered again.
-        if !state.is_deployed_from(chart.inputs.expose()) || edits.need_upgrade() {
+        if !is_current || edits.need_upgrade() {
             return self.next_revision(entry, chart, Some(&state), &of_base, edits).map(Some);
         }
         self.claim(entry, member.identify(&of_base, namespace)?.into_iter(), &of_base);
@@ -75,7 +76,8 @@ impl<'a> Comparison<'a> {
     ) -> Result<Vec<Difference>, FleetError> {
         let release @ Release { name, namespace } = Release::of(entry);
         let is_drift = state.is_some_and(ReleaseState::is_changed_by_others) || edits.need_upgrade();
-        let verb = if state.is_some() { "upgrade" } else { "install" };
+        let is_upgrade = state.is_some_and(ReleaseState::is_upgradable);
+        let verb = if is_upgrade { "upgrade" } else { "install" };
         let mut differences = vec![Difference { is_drift, ..Difference::of_release(namespace, name, verb) }];
         let target = ChartTarget {
             member: self.member,
@@ -83,8 +85,7 @@ impl<'a> Comparison<'a> {
             provided: &self.kinds,
         };
         let rendered = target.render(release, chart, state);
-        let definitions =
-            self.member.map(|member| self.definitions(member, (release, chart), state.is_some()));
+        let definitions = self.member.map(|member| self.definitions(member, (release, chart), is_upgrade));
         let DefinitionChanges { all: definitions, created, note } =
             definitions.transpose()?.unwrap_or_default();
         match (rendered, self.member) {
@@ -122,7 +123,7 @@ impl<'a> Comparison<'a> {
         match error {
             HelmError::Failed(reason) if is_available(chart) => {
                 let cause = outdated.map(|note| format!("; the chart {}; {}", note.message, note.help));
-                self.doubt(entry, reason + &cause.unwrap_or_default(), self.follows_changes());
+                self.doubt(entry, reason + &cause.unwrap_or_default(), !self.changes.steps.is_empty());
             }
             error => self.changes.faults.push(fault(&entry.name, error.reason())),
         }

@@ -1,8 +1,8 @@
-//! Compares the CRDs in a chart's directory `crds` with the cluster. Helm creates the missing ones when it installs a release, and never
-//! changes any.
+//! The CRDs in a chart's directory `crds`. The missing ones are created when a release is installed, and none is ever changed.
 
 use lifecycle::addons::manifests::requests::CompareObjects;
 use lifecycle::addons::manifests::{ObjectComparison, ObjectId, ObjectOutcome, Objects};
+use serde_json::Value;
 
 use super::compare::Comparison;
 use super::helm::Release;
@@ -22,12 +22,27 @@ pub(super) struct DefinitionChanges {
     pub note: Option<Note>,
 }
 
+/// Those of a chart's CRDs that the cluster lacks.
+pub(super) fn missing_definitions(
+    member: &Connection,
+    release: Release<'_>,
+    all: Vec<Value>,
+) -> Result<Objects, FleetError> {
+    let compared = member.query(&CompareObjects(of_release(release, all.clone())))?;
+    let missing = all.into_iter().zip(compared).filter(|(_, found)| found.outcome.is_missing());
+    Ok(of_release(release, missing.map(|(object, _)| object).collect()))
+}
+
+fn of_release(release: Release<'_>, all: Vec<Value>) -> Objects {
+    Objects { all, namespace: release.namespace.into(), is_of_release: true }
+}
+
 impl Comparison<'_> {
     pub(super) fn definitions(
         &mut self,
         member: &Connection,
         (release, chart): (Release<'_>, &Chart),
-        is_installed: bool,
+        is_upgrade: bool,
     ) -> Result<DefinitionChanges, FleetError> {
         let definitions = match release.definitions(chart, &self.file.kubernetes_version) {
             Ok(definitions) => definitions,
@@ -39,14 +54,14 @@ impl Comparison<'_> {
             }
         };
         self.provide(&definitions.objects);
-        let objects =
-            Objects { all: definitions.objects, namespace: release.namespace.into(), is_of_release: true };
         let (mut changes, mut outdated) = (DefinitionChanges::default(), Vec::new());
-        for ObjectComparison { id, outcome, .. } in member.query(&CompareObjects(objects))? {
+        for ObjectComparison { id, outcome, .. } in
+            member.query(&CompareObjects(of_release(release, definitions.objects)))?
+        {
             match outcome {
                 ObjectOutcome::Same => {}
                 _ if self.is_claimed(&id) => {}
-                _ if outcome.is_missing() && !is_installed => {
+                _ if outcome.is_missing() && !is_upgrade => {
                     changes.created.push(Difference::of_object(&id, "create"))
                 }
                 _ => outdated.push(id.name.clone()),

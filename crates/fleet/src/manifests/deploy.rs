@@ -3,15 +3,19 @@
 use std::collections::BTreeSet;
 
 use lifecycle::addons::manifests::requests::{
-    CheckReadiness, ForgetInterruptedRevision, ProtectObjects, RevertReleaseEdits,
+    CheckReadiness, CheckReleaseReadiness, ForgetInterruptedRevision, LoadInventory, ProtectObjects,
+    RevertReleaseEdits,
 };
-use lifecycle::addons::manifests::{AwaitedObjects, ObjectId, ReleaseRecord, ReleaseState, RemovalOrder};
+use lifecycle::addons::manifests::{
+    DEFINITION, ObjectId, Objects, ReleaseRecord, ReleaseState, RemovalOrder,
+};
 use serde_json::Value;
 
 use super::apply::EntryRun;
+use super::definitions::missing_definitions;
 use super::helm::{HelmError, Release};
 use super::provided_kinds::ProvidedKinds;
-use super::release_edits::{ReleaseEdits, as_stored};
+use super::release_edits::{ReleaseEdits, ReleaseJobs, as_stored};
 use super::rendering::ChartTarget;
 use crate::FleetError;
 use crate::file::{Chart, ManifestEntry};
@@ -28,18 +32,21 @@ impl EntryRun<'_> {
         let record = |objects| {
             self.record_release(Some(ReleaseRecord { namespace: release.namespace.into(), objects }))
         };
+        let jobs = ReleaseJobs::of(&member.query(&LoadInventory)?, self.name);
         record(None)?;
         let state = member.observe_release(release)?;
-        let objects = match self.current_objects(release, chart, state.as_ref())? {
-            Some(objects) => objects,
-            None => self.upgrade(release, chart, state.as_ref(), kubernetes_version)?,
+        let (objects, jobs) = match self.current_objects(release, chart, state.as_ref())? {
+            Some(objects) => (objects, jobs),
+            None => {
+                (self.upgrade(release, chart, state.as_ref(), kubernetes_version)?, ReleaseJobs::LeftAlone)
+            }
         };
         if state.is_some() {
-            let request = RevertReleaseEdits(as_stored(release, &objects));
-            self.wait(|| member.query(&request))?;
+            self.restore(as_stored(release, &objects, jobs))?;
         }
         let all = member.identify(&objects, release.namespace)?;
-        self.wait_until_ready(entry, AwaitedObjects { all: all.clone(), is_of_release: true })?;
+        let request = CheckReleaseReadiness(entry.awaited(&all));
+        self.wait(|| member.query(&request))?;
         record(Some(all.into_iter().collect()))
     }
 
@@ -68,7 +75,8 @@ impl EntryRun<'_> {
             return Ok(None);
         };
         let objects = release.objects(member, state.base).map_err(|error| self.failed(error, None))?;
-        Ok((!ReleaseEdits::observe(member, release, &objects)?.need_upgrade()).then_some(objects))
+        Ok((!ReleaseEdits::observe(member, release, &objects, ReleaseJobs::LeftAlone)?.need_upgrade())
+            .then_some(objects))
     }
 
     /// Installs or upgrades a release that is in the state `found`, and returns its objects.
@@ -88,15 +96,18 @@ impl EntryRun<'_> {
         let of_unfinished = ids_of(
             unfinished.map_or(Ok(Vec::new()), |revision| release.deletable_objects(member, revision)),
         )?;
+        // This also keeps Helm from installing a release that no later plan could read.
+        let target =
+            ChartTarget { member: Some(member), kubernetes_version, provided: &ProvidedKinds::default() };
+        let next = ids_of(target.render(release, chart, found))?;
         member.query(&ForgetInterruptedRevision {
             entry: self.name.into(),
             namespace: release.namespace.into(),
         })?;
         let state = member.observe_release(release)?;
-        // This also keeps Helm from installing a release that no later plan could read.
-        let target =
-            ChartTarget { member: Some(member), kubernetes_version, provided: &ProvidedKinds::default() };
-        let next = ids_of(target.render(release, chart, state.as_ref()))?;
+        if state.is_none() {
+            self.create_definitions(release, chart, kubernetes_version)?;
+        }
         let of_base =
             ids_of(state.as_ref().map_or(Ok(Vec::new()), |state| release.objects(member, state.base)))?;
         let order = |former: BTreeSet<ObjectId>| RemovalOrder {
@@ -113,12 +124,35 @@ impl EntryRun<'_> {
         release.objects(member, revision).map_err(failed)
     }
 
+    /// Creates the CRDs of a chart's directory `crds`. Helm 4 would not wait until they are served, unless it waits for everything.
+    fn create_definitions(
+        &self,
+        release: Release<'_>,
+        chart: &Chart,
+        kubernetes_version: &str,
+    ) -> Result<(), FleetError> {
+        let member = self.site.connection;
+        // The plan has a note on CRDs that cannot be read, and Helm may still create them.
+        let Ok(definitions) = release.definitions(chart, kubernetes_version) else { return Ok(()) };
+        let missing = missing_definitions(member, release, definitions.objects)?;
+        let request =
+            CheckReadiness(missing.all.iter().map(ObjectId::of).filter(|id| id.kind == DEFINITION).collect());
+        self.restore(missing)?;
+        self.wait(|| member.query(&request))
+    }
+
+    /// Applies those objects of a release that differ or are missing.
+    fn restore(&self, objects: Objects) -> Result<(), FleetError> {
+        let request = RevertReleaseEdits(objects);
+        self.wait(|| self.site.connection.query(&request))
+    }
+
     /// Names a Job among the release's hooks that has not succeeded, with the cause. Helm's error may have neither.
     fn unfinished_hook(&self, release: Release<'_>) -> Option<String> {
         let member = self.site.connection;
         let mut all = member.identify(&release.hooks(member).ok()?, release.namespace).ok()?;
         all.retain(ObjectId::is_job);
-        let obstacle = member.query(&CheckReadiness(AwaitedObjects { all, is_of_release: true })).ok()??;
+        let obstacle = member.query(&CheckReleaseReadiness(all)).ok()??;
         Some(format!("its hook {}: {}", obstacle.object, obstacle.reason))
     }
 

@@ -1,8 +1,12 @@
-//! Decides when the Jobs of a manifest that delete themselves must run. The plan and the run both decide here.
+//! Decides when the Jobs of a manifest must run. The plan and the run both decide here.
 
-use lifecycle::addons::manifests::{InventoryEntry, ObjectComparison};
+use lifecycle::addons::manifests::requests::FindCompleteJobs;
+use lifecycle::addons::manifests::{InventoryEntry, ObjectComparison, ObjectId};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
+
+use crate::FleetError;
+use crate::connection::Connection;
 
 /// The digest of a Job that deletes itself when it has run.
 pub(super) fn digest_of_job(object: &Value) -> Option<String> {
@@ -25,7 +29,7 @@ pub(super) fn has_run(record: &InventoryEntry, object: &Value) -> bool {
     digest_of_job(object).is_some_and(|digest| record.jobs.contains(&digest))
 }
 
-/// Whether the Jobs that have run must run again, because objects that they may have set up are created once more.
+/// Whether the Jobs that have deleted themselves must run again, because objects that they may have set up are created once more.
 pub(super) fn must_run_again(
     record: &InventoryEntry,
     compared: &[ObjectComparison],
@@ -38,9 +42,22 @@ pub(super) fn must_run_again(
     missing.map(|found| &found.id).any(|id| was_removed || record.objects.contains(id) || id.calls_workload())
 }
 
+/// The complete Jobs that are replaced. kubectl would never repeat them, so they may not be safe to repeat for any object. But a new
+/// webhook without the CA that such a Job writes rejects all requests.
+pub(super) fn repeated_jobs(
+    member: &Connection,
+    compared: &[ObjectComparison],
+) -> Result<Vec<ObjectId>, FleetError> {
+    let creates_webhook =
+        compared.iter().any(|found| found.outcome.is_missing() && found.id.calls_workload());
+    let jobs: Vec<ObjectId> =
+        compared.iter().map(|found| found.id.clone()).filter(ObjectId::is_job).collect();
+    if creates_webhook && !jobs.is_empty() { member.query(&FindCompleteJobs(jobs)) } else { Ok(Vec::new()) }
+}
+
 #[cfg(test)]
 mod tests {
-    use lifecycle::addons::manifests::{ObjectId, ObjectOutcome};
+    use lifecycle::addons::manifests::ObjectOutcome;
     use serde_json::json;
 
     use super::*;

@@ -3,7 +3,7 @@
 use kubeadm::config::object_file::fields_at;
 use kubeadm::network::HELM_RELEASE;
 use lifecycle::addons::manifests::requests::CompareObjects;
-use lifecycle::addons::manifests::{ObjectComparison, ObjectId, ObjectOutcome, Objects};
+use lifecycle::addons::manifests::{Inventory, ObjectComparison, ObjectId, ObjectOutcome, Objects};
 use serde_json::Value;
 
 use super::compare::of_outcome;
@@ -19,8 +19,13 @@ use crate::plan::Note;
 pub(super) struct ReleaseEdits(Vec<ObjectComparison>);
 
 impl ReleaseEdits {
-    pub fn observe(member: &Connection, release: Release<'_>, objects: &[Value]) -> Result<Self, FleetError> {
-        member.query(&CompareObjects(as_stored(release, objects))).map(Self)
+    pub fn observe(
+        member: &Connection,
+        release: Release<'_>,
+        objects: &[Value],
+        jobs: ReleaseJobs,
+    ) -> Result<Self, FleetError> {
+        member.query(&CompareObjects(as_stored(release, objects, jobs))).map(Self)
     }
 
     /// Whether only an upgrade can undo the edits. A webhook that is created without the chart's hooks may lack its CA.
@@ -35,9 +40,11 @@ impl ReleaseEdits {
 
     /// What undoing the edits of the objects that `stay` changes.
     pub fn differences(self, stays: impl Fn(&ObjectId) -> bool) -> Vec<Difference> {
-        let staying = self.0.into_iter().filter(|found| stays(&found.id));
-        let differences = staying.flat_map(|found| of_outcome(&found.id, found.outcome));
-        differences.map(|difference| Difference { is_drift: true, ..difference }).collect()
+        let of_object = |ObjectComparison { id, outcome, .. }| {
+            let is_drift = !id.is_job();
+            of_outcome(&id, outcome).into_iter().map(move |difference| Difference { is_drift, ..difference })
+        };
+        self.0.into_iter().filter(|found| stays(&found.id)).flat_map(of_object).collect()
     }
 
     /// Names the objects that cannot be compared.
@@ -54,14 +61,35 @@ impl ReleaseEdits {
     }
 }
 
-/// Those objects of a release that must stay as they are, with the marks that Helm adds. A finished Job may delete itself.
-pub(super) fn as_stored(release: Release<'_>, objects: &[Value]) -> Objects {
+/// Whether the Jobs of a release are restored like its other objects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReleaseJobs {
+    /// The Jobs have succeeded, or have only just been created. They may delete themselves.
+    LeftAlone,
+    /// No run has seen the release ready, so a Job that has failed or is missing must run again.
+    Owed,
+}
+
+impl ReleaseJobs {
+    /// The state of the Jobs of an entry's release that is not upgraded.
+    pub fn of(inventory: &Inventory, entry: &str) -> Self {
+        let release = inventory.find(entry).and_then(|record| record.release.as_ref());
+        if release.is_some_and(|release| release.objects.is_none()) { Self::Owed } else { Self::LeftAlone }
+    }
+}
+
+/// Those objects of a release that must stay as they are, with the marks that Helm adds.
+pub(super) fn as_stored(release: Release<'_>, objects: &[Value], jobs: ReleaseJobs) -> Objects {
     let marks = [
         ("labels", "app.kubernetes.io/managed-by", "Helm"),
         ("annotations", HELM_RELEASE, release.name),
         ("annotations", "meta.helm.sh/release-namespace", release.namespace),
     ];
-    let mut all: Vec<Value> = objects.iter().filter(|object| object["kind"] != "Job").cloned().collect();
+    let mut all: Vec<Value> = objects
+        .iter()
+        .filter(|object| jobs == ReleaseJobs::Owed || object["kind"] != "Job")
+        .cloned()
+        .collect();
     for object in &mut all {
         for (field, name, value) in marks {
             fields_at(object, &["metadata", field]).map(|fields| fields.insert(name.into(), value.into()));

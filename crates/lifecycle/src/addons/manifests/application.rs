@@ -42,7 +42,7 @@ impl Cluster {
         };
         Inventory::change(&self.client, record).await?;
         for ((path, object), id) in located.into_iter().zip(ids) {
-            if let Err(Rejection { reason, is_lasting }) = self.apply_one(&path, object).await {
+            if let Err(Rejection { reason, is_lasting }) = self.apply_one(&path, object, false).await {
                 progress.obstacle = Some(Obstacle { object: id, reason, is_lasting });
                 break;
             }
@@ -64,8 +64,7 @@ impl Cluster {
                 let path = self.locate(&mut object, &namespace).await?;
                 let path =
                     path.ok_or_else(|| Rejection { reason: not_served(&object), is_lasting: false })?;
-                self.client.apply_server_side(&path, &object, MANAGER, Storage::Stored).await?;
-                Ok(())
+                self.apply_one(&path, object.clone(), true).await
             };
             if let Err(Rejection { reason, is_lasting }) = revert.await {
                 return Some(Obstacle { object: ObjectId::of(&object), reason, is_lasting });
@@ -74,13 +73,18 @@ impl Cluster {
         None
     }
 
-    async fn apply_one(&self, path: &ObjectPath, mut object: Value) -> Result<(), Rejection> {
+    async fn apply_one(
+        &self,
+        path: &ObjectPath,
+        mut object: Value,
+        is_of_release: bool,
+    ) -> Result<(), Rejection> {
         if let Some(job) = self.spent_job(path, &object).await? {
             self.client.delete_with_dependents(path, &job["metadata"]["uid"]).await?;
             return Err(Rejection { reason: "the earlier Job is being deleted".into(), is_lasting: false });
         }
         if self
-            .adapt(path, &mut object, false)
+            .adapt(path, &mut object, is_of_release)
             .await?
             .is_some_and(|(present, _)| present["metadata"]["deletionTimestamp"].is_string())
         {

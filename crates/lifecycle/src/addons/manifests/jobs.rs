@@ -1,18 +1,27 @@
 //! A Job can neither be changed nor be started again, so one that is not running is replaced.
 
 use cluster::kube::{ApiError, ObjectPath, Storage};
+use kubeadm::network::HELM_RELEASE;
 use kubeadm::observed::node_object::condition;
 use serde_json::Value;
 
-use super::Cluster;
 use super::comparison::{MANAGER, Rejection};
 use super::removal::is_created_by_file;
+use super::{Cluster, ObjectId};
 
 /// The name under which the successor of a Job is tried in a dry run.
 const TRIAL_NAME: &str = "kubewright-trial";
+/// The reasons of a Job's condition `Failed`, which its Event has too.
+const FAILURE_REASONS: [&str; 5] = [
+    "BackoffLimitExceeded",
+    "DeadlineExceeded",
+    "FailedIndexes",
+    "MaxFailedIndexesExceeded",
+    "PodFailurePolicy",
+];
 
 impl Cluster {
-    /// Returns the file's own Job at `path`, if it has failed, or if it cannot become `wanted` and is complete or stuck.
+    /// Returns the Job at `path` that the file or the release of `wanted` has created, if it has failed, or if it cannot become `wanted` and is complete or stuck.
     /// Fails if `wanted` is invalid.
     pub(super) async fn spent_job(
         &self,
@@ -22,7 +31,11 @@ impl Cluster {
         if wanted["apiVersion"] != "batch/v1" || wanted["kind"] != "Job" {
             return Ok(None);
         }
-        let Some(present) = self.client.find(path).await?.filter(is_created_by_file) else { return Ok(None) };
+        let release = |job: &Value| job["metadata"]["annotations"][HELM_RELEASE].as_str().map(str::to_owned);
+        let is_own = |job: &Value| {
+            is_created_by_file(job) || release(wanted).is_some_and(|name| release(job) == Some(name))
+        };
+        let Some(present) = self.client.find(path).await?.filter(is_own) else { return Ok(None) };
         let has = |name| condition(&present, name).is_some_and(|found| found["status"] == "True");
         let dry_run = async |path: &ObjectPath, job: &Value| {
             self.client.apply_server_side(path, job, MANAGER, Storage::DryRun).await
@@ -36,6 +49,33 @@ impl Cluster {
             dry_run(&path.clone().named(TRIAL_NAME), &successor).await?;
         }
         Ok(is_spent.then_some(present))
+    }
+
+    /// Those of the Jobs that the file has created, and that are complete.
+    pub(super) async fn complete_jobs(&mut self, jobs: Vec<ObjectId>) -> Result<Vec<ObjectId>, ApiError> {
+        let is_complete =
+            |job: &Value| condition(job, "Complete").is_some_and(|found| found["status"] == "True");
+        let mut complete = Vec::new();
+        for id in jobs {
+            if self.find(&id).await?.is_some_and(|(_, job)| is_created_by_file(&job) && is_complete(&job)) {
+                complete.push(id);
+            }
+        }
+        Ok(complete)
+    }
+
+    /// The failure of a Job that has deleted itself, if its last Event still reports one.
+    pub(super) async fn failure_of_vanished(&self, job: &ObjectId) -> Result<Option<String>, ApiError> {
+        let selector = format!("fieldSelector=involvedObject.kind=Job,involvedObject.name={}", job.name);
+        let events = self
+            .client
+            .sample(&ObjectPath::collection("v1", "Event", &job.namespace)?, Some(&selector))
+            .await?;
+        let is_failure = |event: &Value| FAILURE_REASONS.iter().any(|reason| event["reason"] == *reason);
+        let last = events.iter().max_by_key(|event| (event["lastTimestamp"].as_str(), is_failure(event)));
+        Ok(last
+            .filter(|event| is_failure(event))
+            .map(|event| event["message"].as_str().unwrap_or_default().into()))
     }
 
     /// Whether a Job has Pods, and none of them has started.

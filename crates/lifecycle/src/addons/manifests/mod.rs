@@ -31,7 +31,7 @@ pub use comparison::{ObjectComparison, ObjectOutcome, changed_fields, without_se
 pub use inventory::{Inventory, InventoryEntry, ReleaseRecord};
 pub use kubectl_fields::KubectlFields;
 pub use object_id::{DEFINITION, ObjectId};
-pub use readiness::{AwaitedObjects, Obstacle};
+pub use readiness::Obstacle;
 pub use release::{ReleaseState, release_labels};
 pub use removal::{CREATED, ObjectFate, RemovalOrder};
 

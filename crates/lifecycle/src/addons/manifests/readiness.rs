@@ -23,15 +23,6 @@ const AWAITED: [(&str, &str); 7] = [
     ("", "Pod"),
 ];
 
-/// Objects that should become ready.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AwaitedObjects {
-    /// The objects. Those of kinds that are not awaited are ignored.
-    pub all: Vec<ObjectId>,
-    /// Whether Helm has created the objects. A Job of a chart may delete itself before it is seen.
-    pub is_of_release: bool,
-}
-
 /// What keeps an entry from being finished.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Obstacle {
@@ -44,10 +35,14 @@ pub struct Obstacle {
 }
 
 impl Cluster {
-    pub(super) async fn first_obstacle(&mut self, objects: &AwaitedObjects) -> Option<Obstacle> {
-        for id in objects.all.iter().filter(|id| is_awaited(id)) {
-            let may_vanish = objects.is_of_release && id.is_job();
-            let found = self.unreadiness(id, may_vanish).await;
+    /// A Job that `may_vanish` is no obstacle if it does not exist, unless it is known to have failed.
+    pub(super) async fn first_obstacle(
+        &mut self,
+        objects: &[ObjectId],
+        may_vanish: fn(&ObjectId) -> bool,
+    ) -> Option<Obstacle> {
+        for id in objects.iter().filter(|id| is_awaited(id)) {
+            let found = self.unreadiness(id, may_vanish(id)).await;
             let found = found.unwrap_or_else(|error| Some((error.cause(), false)));
             if let Some((reason, is_lasting)) = found {
                 return Some(Obstacle {
@@ -67,7 +62,13 @@ impl Cluster {
         may_vanish: bool,
     ) -> Result<Option<(String, bool)>, ApiError> {
         let Some((_, object)) = self.find(id).await? else {
-            return Ok((!may_vanish).then(|| ("it has been deleted".into(), true)));
+            if !may_vanish {
+                return Ok(Some(("it has been deleted".into(), true)));
+            }
+            return Ok(self
+                .failure_of_vanished(id)
+                .await?
+                .map(|failure| (format!("it has failed: {failure}"), true)));
         };
         if let Some(failure) =
             condition(&object, "Failed").filter(|it| id.kind == "Job" && it["status"] == "True")

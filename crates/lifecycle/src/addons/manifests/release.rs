@@ -58,13 +58,24 @@ impl ReleaseState {
     }
 
     /// Whether Helm has begun to uninstall the release. It stays so if a hook fails.
-    pub fn is_being_removed(&self) -> bool {
+    fn is_being_removed(&self) -> bool {
         self.status == "uninstalling"
     }
 
-    /// Whether a run has left the latest revision pending. The caller's lock excludes a run that is still active.
+    /// Whether a run has left a latest revision that the next run discards. The caller's lock excludes a run that is still active.
     pub fn is_interrupted(&self) -> bool {
-        if self.is_being_removed() { self.is_own } else { self.is_pending() && self.inputs.is_some() }
+        // An upgrade would skip the hooks that a failed installation still owes.
+        let is_failed_installation = self.status == "failed" && self.revision == 1;
+        if self.is_being_removed() {
+            self.is_own
+        } else {
+            (self.is_pending() || is_failed_installation) && self.inputs.is_some()
+        }
+    }
+
+    /// Whether the next run upgrades the release, and does not install it again.
+    pub fn is_upgradable(&self) -> bool {
+        self.revision > 1 || !self.is_interrupted()
     }
 
     /// The latest revision, if Helm will not upgrade from it, and so would leave its objects behind.
@@ -160,6 +171,17 @@ mod tests {
         assert!(own.is_interrupted() && !own.is_deployed_from("inputs"));
         assert_eq!(own.unfinished_revision(), Some(1));
         assert!(theirs.is_pending() && !theirs.is_interrupted());
+    }
+
+    #[test]
+    fn a_failed_installation_is_repeated_and_a_failed_upgrade_is_kept() {
+        let labels = release_labels(None, "inputs");
+        let failed = ReleaseState::of(&[revision(1, "failed", &labels)]).unwrap();
+        assert!(failed.is_interrupted() && !failed.is_upgradable());
+        let first = revision(1, "deployed", &labels);
+        let labels = release_labels(ReleaseState::of(std::slice::from_ref(&first)).as_ref(), "others");
+        let failed = ReleaseState::of(&[first, revision(2, "failed", &labels)]).unwrap();
+        assert!(!failed.is_interrupted() && failed.is_upgradable());
     }
 
     #[test]

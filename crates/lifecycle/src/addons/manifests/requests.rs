@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::release::forget_interrupted;
 use super::{
-    ApplyProgress, AwaitedObjects, Cluster, Inventory, ObjectComparison, ObjectFate, ObjectId, Objects,
-    Obstacle, ReleaseRecord, ReleaseState, RemovalOrder, failed,
+    ApplyProgress, Cluster, Inventory, ObjectComparison, ObjectFate, ObjectId, Objects, Obstacle,
+    ReleaseRecord, ReleaseState, RemovalOrder, failed,
 };
 use crate::node::{NodeError, administrator};
 use crate::protocol::{Agent, Refusal, Request};
@@ -107,7 +107,7 @@ impl Request for ApplyObjects {
 
 /// Returns the obstacle of the first object that is not ready. If lost nodes have stalled its update, continues that.
 #[derive(Serialize, Deserialize)]
-pub struct CheckReadiness(pub AwaitedObjects);
+pub struct CheckReadiness(pub Vec<ObjectId>);
 
 impl Request for CheckReadiness {
     type Answer = Option<Obstacle>;
@@ -116,7 +116,22 @@ impl Request for CheckReadiness {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         let mut cluster = Cluster::connect(agent.context).await?;
-        Ok(cluster.first_obstacle(&self.0).await)
+        Ok(cluster.first_obstacle(&self.0, |_| false).await)
+    }
+}
+
+/// The same for objects that Helm has created. A Job among them may have deleted itself before it is seen.
+#[derive(Serialize, Deserialize)]
+pub struct CheckReleaseReadiness(pub Vec<ObjectId>);
+
+impl Request for CheckReleaseReadiness {
+    type Answer = Option<Obstacle>;
+    const NAME: &str = "manifests/AwaitRelease";
+    const DOING: &str = WORKING;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let mut cluster = Cluster::connect(agent.context).await?;
+        Ok(cluster.first_obstacle(&self.0, ObjectId::is_job).await)
     }
 }
 
@@ -140,6 +155,21 @@ impl Request for FinishEntry {
             (record.is_finished, record.jobs) = (true, self.jobs);
         };
         Ok(Inventory::change(&client, finish).await?)
+    }
+}
+
+/// Returns those of the Jobs that the file has created, and that are complete.
+#[derive(Serialize, Deserialize)]
+pub struct FindCompleteJobs(pub Vec<ObjectId>);
+
+impl Request for FindCompleteJobs {
+    type Answer = Vec<ObjectId>;
+    const NAME: &str = "manifests/CompleteJobs";
+    const DOING: &str = WORKING;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let mut cluster = Cluster::connect(agent.context).await?;
+        Ok(cluster.complete_jobs(self.0).await.map_err(failed)?)
     }
 }
 
