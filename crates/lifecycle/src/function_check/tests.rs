@@ -142,6 +142,25 @@ fn admission_may_forbid_the_pod_but_a_webhook_that_is_down_is_a_failure() {
 }
 
 #[test]
+fn the_pod_lives_as_long_as_its_check() {
+    let created = jiff::Timestamp::UNIX_EPOCH;
+    let job = |deadline: i64| json!({ "metadata": { "creationTimestamp": created.to_string() }, "spec": { "activeDeadlineSeconds": deadline } });
+    let postponed = |deadline, age| {
+        let patch = trial_pod::postponement(&job(deadline), created + Duration::from_secs(age))?;
+        patch["spec"]["activeDeadlineSeconds"].as_i64()
+    };
+    assert_eq!([0, 30, 31, 80].map(|age| postponed(90, age)), [None, None, Some(121), Some(170)]);
+    assert_eq!([61, 62].map(|age| postponed(121, age)), [None, Some(152)]);
+
+    let api = cluster(vec![("jobs/a", (200, job(90)))]);
+    let pod: TrialPod = serde_json::from_value(json!({ "name": "a", "image": { "Ok": "pause" } })).unwrap();
+    let run = async |_: kubeadm::Context<'_>| pod.ensure(&api.client().await, "w1").await.is_ok();
+    Testbed::new(FakeHost::ready()).run(run);
+    let requests = api.requests();
+    assert!(requests.iter().any(|it| it.starts_with("PATCH ") && it.contains("jobs/a")), "{requests:?}");
+}
+
+#[test]
 fn the_pod_has_the_image_of_the_sandboxes() {
     let image = |tag: &str, pinned| Image {
         id: String::new(),

@@ -1,6 +1,7 @@
 //! The Pod of a check, and its Service.
 //!
-//! A Job owns both. It has a deadline, and the cluster deletes it when it has ended, so a killed check leaves nothing behind.
+//! A Job owns both. It has a deadline, which a running check postpones. The cluster deletes the Job when it has ended, so a killed check
+//! leaves nothing behind.
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
@@ -10,8 +11,10 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use cri::{Image, Limits, Runtime};
 use host::{Diagnostic, Observe};
+use jiff::Timestamp;
 use kubeadm::network::trouble;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
+use kubeadm::observed::node_object::created;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -21,8 +24,10 @@ use super::{delete_api_service, ensure_api_service};
 
 /// The beginning of the objects' name, and the name of the container.
 const NAME: &str = "kubewright-check";
-/// The seconds after which the cluster ends the Job. A check that takes longer creates it again.
-const JOB_DEADLINE_SECONDS: u32 = 90;
+/// The seconds after which the cluster ends a Job whose deadline is not postponed.
+const JOB_DEADLINE_SECONDS: i64 = 90;
+/// The seconds that the Job has left when an attempt begins, at least.
+const ATTEMPT_SECONDS: i64 = 60;
 /// The seconds for which an ended Job stays, so that a check can read why its Pod has failed.
 const JOB_AFTERLIFE_SECONDS: u32 = 5;
 /// The timeout for the Job's controller to release the deleted Pod.
@@ -116,7 +121,13 @@ impl TrialPod {
         image: &str,
     ) -> Result<Result<IpAddr, FunctionOutcome>, ApiError> {
         let job = match client.find(&self.job_path()?).await? {
-            Some(job) => job,
+            Some(job) => {
+                if let Some(patch) = postponement(&job, Timestamp::now()) {
+                    // If this fails, the next attempt tries again, or creates the Job anew.
+                    let _ = client.patch_merge(&self.job_path()?, &patch).await;
+                }
+                job
+            }
             None => {
                 // The Job's controller would report a refusal only as an event.
                 let pod = self.manifest(KUBE_SYSTEM, node, image);
@@ -258,6 +269,13 @@ fn job(name: &str, pod_spec: &Value) -> Value {
             "template": { "spec": pod_spec },
         },
     })
+}
+
+/// The patch for a Job that would end soon. Nothing can be sent from a Pod that ends, so what has failed until then would count as not tried.
+pub(super) fn postponement(job: &Value, now: Timestamp) -> Option<Value> {
+    let age = now.duration_since(created(job)?).as_secs();
+    let is_due = job["spec"]["activeDeadlineSeconds"].as_i64()? < age + ATTEMPT_SECONDS;
+    is_due.then(|| json!({ "spec": { "activeDeadlineSeconds": age + JOB_DEADLINE_SECONDS } }))
 }
 
 /// A Pod that passes restricted Pod security, fits on a node without free requests, and runs in spite of a cordon or taints.
