@@ -110,7 +110,7 @@ impl<'a> EntryRun<'a> {
                 record.jobs.clear();
             }
             self.remove(RemovalOrder {
-                objects: repeated_jobs(member, &compared)?,
+                objects: repeated_jobs(member, &compared, entry.objects())?,
                 ..RemovalOrder::default()
             })?;
         }

@@ -122,12 +122,12 @@ impl<'a> Comparison<'a> {
         if must_run_again(&record, &compared, entry.objects()) {
             record.jobs.clear();
         }
-        let repeated = repeated_jobs(member, &compared)?;
+        let repeated = repeated_jobs(member, &compared, entry.objects())?;
         let (mut is_recorded, mut differences) = (record.is_finished && record.release.is_none(), Vec::new());
         for (ObjectComparison { id, outcome, kubectl_fields }, _) in
             compared.into_iter().zip(entry.objects()).filter(|(_, object)| !has_run(&record, object))
         {
-            let outcome = if repeated.contains(&id) { ObjectOutcome::Missing } else { outcome };
+            differences.extend(repeated.contains(&id).then(|| Difference::of_object(&id, "replace")));
             is_recorded &= record.objects.contains(&id);
             self.changes.notes.extend(kubectl_fields.map(|fields| kubectl_note(&entry.name, &id, fields)));
             let (reason, is_lasting) = match outcome {

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use lifecycle::addons::manifests::requests::CheckRemoval;
-use lifecycle::addons::manifests::{ObjectFate, ObjectId, ReleaseState, RemovalOrder, changed_fields};
+use lifecycle::addons::manifests::{
+    JobProgress, ObjectFate, ObjectId, ReleaseState, RemovalOrder, changed_fields,
+};
 use serde_json::Value;
 
 use super::compare::{Comparison, of_field};
@@ -41,6 +43,9 @@ impl<'a> Comparison<'a> {
         }
         let failed = |error: HelmError| FleetError::helm(name, error.reason());
         let of_base = release.objects(member, state.base).map_err(failed)?;
+        if state.is_failed_installation() {
+            self.changes.notes.extend(skipped_hooks_note(release, &release.hooks(member).map_err(failed)?));
+        }
         let is_current = state.is_deployed_from(chart.inputs.expose());
         let jobs = if is_current { ReleaseJobs::of(&self.inventory, name) } else { ReleaseJobs::LeftAlone };
         let edits = ReleaseEdits::observe(member, release, &of_base, jobs)?;
@@ -100,6 +105,12 @@ impl<'a> Comparison<'a> {
                 self.claim(entry, next.clone().map(|(id, _)| id.clone()), &rendered);
                 differences.extend(created);
                 differences.extend(between(member, release, present, next)?);
+                let unsuccessful = if state.is_some() {
+                    member.find_jobs(ids.iter(), JobProgress::Unsuccessful)?
+                } else {
+                    Vec::new()
+                };
+                differences.extend(unsuccessful.iter().map(|id| Difference::of_object(id, "replace")));
                 differences.extend(edits.differences(|id| ids.contains(id)));
                 self.changes.notes.extend(note);
             }
@@ -128,6 +139,23 @@ impl<'a> Comparison<'a> {
             error => self.changes.faults.push(fault(&entry.name, error.reason())),
         }
     }
+}
+
+/// Names the hooks that only an installation runs. Installing again would not be safe, because such a hook may generate a key.
+fn skipped_hooks_note(Release { name, namespace }: Release<'_>, hooks: &[Value]) -> Option<Note> {
+    let is_skipped = |hook: &&Value| {
+        let events = hook["metadata"]["annotations"]["helm.sh/hook"].as_str().unwrap_or_default();
+        events.contains("-install") && !events.contains("-upgrade")
+    };
+    let skipped: Vec<String> =
+        hooks.iter().filter(is_skipped).map(|hook| ObjectId::of(hook).to_string()).collect();
+    (!skipped.is_empty()).then(|| {
+        note(
+            name,
+            format!("has failed to install, and its upgrade does not run the hooks of an installation: {}", skipped.join(", ")),
+            format!("if they must run, and the release holds no data yet, delete it and apply the file: helm uninstall --namespace {namespace} {name}"),
+        )
+    })
 }
 
 fn failed_upgrade_note(Release { name, namespace }: Release<'_>, base: u64) -> Note {

@@ -7,7 +7,7 @@ use lifecycle::addons::manifests::requests::{
     RevertReleaseEdits,
 };
 use lifecycle::addons::manifests::{
-    DEFINITION, ObjectId, Objects, ReleaseRecord, ReleaseState, RemovalOrder,
+    DEFINITION, JobProgress, ObjectId, Objects, ReleaseRecord, ReleaseState, RemovalOrder,
 };
 use serde_json::Value;
 
@@ -29,17 +29,21 @@ impl EntryRun<'_> {
         kubernetes_version: &str,
     ) -> Result<(), FleetError> {
         let (member, release) = (self.site.connection, Release::of(entry));
-        let record = |objects| {
-            self.record_release(Some(ReleaseRecord { namespace: release.namespace.into(), objects }))
+        let record = |objects, was_ready| {
+            self.record_release(Some(ReleaseRecord {
+                namespace: release.namespace.into(),
+                objects,
+                was_ready,
+            }))
         };
-        let jobs = ReleaseJobs::of(&member.query(&LoadInventory)?, self.name);
-        record(None)?;
         let state = member.observe_release(release)?;
-        let (objects, jobs) = match self.current_objects(release, chart, state.as_ref())? {
-            Some(objects) => (objects, jobs),
-            None => {
-                (self.upgrade(release, chart, state.as_ref(), kubernetes_version)?, ReleaseJobs::LeftAlone)
-            }
+        let (objects, jobs) = if let Some(objects) = self.current_objects(release, chart, state.as_ref())? {
+            let jobs = ReleaseJobs::of(&member.query(&LoadInventory)?, self.name);
+            record(None, jobs == ReleaseJobs::LeftAlone)?;
+            (objects, jobs)
+        } else {
+            record(None, false)?;
+            (self.upgrade(release, chart, state.as_ref(), kubernetes_version)?, ReleaseJobs::LeftAlone)
         };
         if state.is_some() {
             self.restore(as_stored(release, &objects, jobs))?;
@@ -47,7 +51,7 @@ impl EntryRun<'_> {
         let all = member.identify(&objects, release.namespace)?;
         let request = CheckReleaseReadiness(entry.awaited(&all));
         self.wait(|| member.query(&request))?;
-        record(Some(all.into_iter().collect()))
+        record(Some(all.into_iter().collect()), false)
     }
 
     /// Uninstalls a release. Its objects may still exist afterwards.
@@ -117,6 +121,9 @@ impl EntryRun<'_> {
         };
         member.query(&ProtectObjects { entry: self.name.into(), order: order(&of_base | &of_unfinished) })?;
         self.remove(order(&of_unfinished - &of_base))?;
+        // Helm can neither change a Job nor start it again, but it creates one that is missing.
+        let objects = member.find_jobs(next.iter(), JobProgress::Unsuccessful)?;
+        self.remove(RemovalOrder { objects, ..order(BTreeSet::new()) })?;
         release.deploy(member, chart, state.as_ref(), self.timeout).map_err(|error| {
             self.failed(error, self.unfinished_hook(release).map(|hook| format!("; {hook}")))
         })?;

@@ -1,7 +1,6 @@
 //! Decides when the Jobs of a manifest must run. The plan and the run both decide here.
 
-use lifecycle::addons::manifests::requests::FindCompleteJobs;
-use lifecycle::addons::manifests::{InventoryEntry, ObjectComparison, ObjectId};
+use lifecycle::addons::manifests::{InventoryEntry, JobProgress, ObjectComparison, ObjectId};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
@@ -35,24 +34,42 @@ pub(super) fn must_run_again(
     compared: &[ObjectComparison],
     objects: &[Value],
 ) -> bool {
+    let jobs: Vec<&ObjectId> = compared
+        .iter()
+        .zip(objects)
+        .filter(|(_, object)| has_run(record, object))
+        .map(|(found, _)| &found.id)
+        .collect();
     // The record of a removed entry lists only the objects that have stayed.
-    let was_removed = (compared.iter().zip(objects))
-        .any(|(found, object)| has_run(record, object) && !record.objects.contains(&found.id));
-    let missing = compared.iter().filter(|found| found.outcome.is_missing() && !found.id.is_job());
-    missing.map(|found| &found.id).any(|id| was_removed || record.objects.contains(id) || id.calls_workload())
+    let was_removed = jobs.iter().any(|job| !record.objects.contains(job));
+    let mut missing = compared.iter().filter(|found| found.outcome.is_missing() && !found.id.is_job());
+    let namespaces = namespaces_of_new_webhooks(compared, objects);
+    missing.any(|found| was_removed || record.objects.contains(&found.id))
+        || jobs.iter().any(|job| namespaces.contains(&job.namespace.as_str()))
 }
 
 /// The complete Jobs that are replaced. kubectl would never repeat them, so they may not be safe to repeat for any object. But a new
-/// webhook without the CA that such a Job writes rejects all requests.
+/// webhook rejects all requests until a Job beside its Service has written its CA.
 pub(super) fn repeated_jobs(
     member: &Connection,
     compared: &[ObjectComparison],
+    objects: &[Value],
 ) -> Result<Vec<ObjectId>, FleetError> {
-    let creates_webhook =
-        compared.iter().any(|found| found.outcome.is_missing() && found.id.calls_workload());
-    let jobs: Vec<ObjectId> =
-        compared.iter().map(|found| found.id.clone()).filter(ObjectId::is_job).collect();
-    if creates_webhook && !jobs.is_empty() { member.query(&FindCompleteJobs(jobs)) } else { Ok(Vec::new()) }
+    let namespaces = namespaces_of_new_webhooks(compared, objects);
+    let beside =
+        compared.iter().map(|found| &found.id).filter(|id| namespaces.contains(&id.namespace.as_str()));
+    member.find_jobs(beside, JobProgress::Complete)
+}
+
+/// The namespaces of the Services behind the webhook configurations and APIServices that are missing.
+fn namespaces_of_new_webhooks<'a>(compared: &[ObjectComparison], objects: &'a [Value]) -> Vec<&'a str> {
+    let is_new =
+        |(found, _): &(&ObjectComparison, _)| found.outcome.is_missing() && found.id.calls_workload();
+    let clients = compared.iter().zip(objects).filter(is_new).flat_map(|(_, object)| {
+        let webhooks = object["webhooks"].as_array().into_iter().flatten();
+        webhooks.map(|webhook| &webhook["clientConfig"]).chain([&object["spec"]])
+    });
+    clients.filter_map(|client| client["service"]["namespace"].as_str()).collect()
 }
 
 #[cfg(test)]
@@ -66,7 +83,8 @@ mod tests {
 
     /// Decides for an entry with a Job that has run, when the record lists these kinds and the cluster lacks those.
     fn runs_again(listed: &[&str], missing: &[&str]) -> bool {
-        let object = |kind| json!({ "apiVersion": "batch/v1", "kind": kind, "spec": { "ttlSecondsAfterFinished": 0 } });
+        let spec = json!({ "ttlSecondsAfterFinished": 0, "service": { "namespace": "" } });
+        let object = |kind| json!({ "apiVersion": "batch/v1", "kind": kind, "spec": spec });
         let objects = ["Job", "Namespace", "ConfigMap", WEBHOOK].map(object);
         let record = InventoryEntry {
             objects: objects

@@ -20,8 +20,8 @@ mod rendering;
 use std::collections::BTreeSet;
 
 use host::diagnostic::Fault;
-use lifecycle::addons::manifests::requests::{IdentifyObjects, ObserveRelease};
-use lifecycle::addons::manifests::{ObjectId, Objects, ReleaseState};
+use lifecycle::addons::manifests::requests::{FindJobs, IdentifyObjects, ObserveRelease};
+use lifecycle::addons::manifests::{JobProgress, ObjectId, Objects, ReleaseState};
 use serde_json::Value;
 
 use crate::FleetError;
@@ -83,6 +83,16 @@ impl Connection {
     fn identify(&self, objects: &[Value], namespace: &str) -> Result<Vec<ObjectId>, FleetError> {
         let all = objects.iter().map(|object| ObjectId::of(object).stub()).collect();
         self.query(&IdentifyObjects(Objects { all, namespace: namespace.into(), is_of_release: false }))
+    }
+
+    /// Those of the objects that are Jobs, and have made this progress.
+    fn find_jobs<'a>(
+        &self,
+        objects: impl Iterator<Item = &'a ObjectId>,
+        progress: JobProgress,
+    ) -> Result<Vec<ObjectId>, FleetError> {
+        let jobs: Vec<ObjectId> = objects.filter(|id| id.is_job()).cloned().collect();
+        if jobs.is_empty() { Ok(jobs) } else { self.query(&FindJobs { jobs, progress }) }
     }
 
     fn observe_release(&self, release: Release<'_>) -> Result<Option<ReleaseState>, FleetError> {

@@ -74,7 +74,11 @@ impl ReleaseJobs {
     /// The state of the Jobs of an entry's release that is not upgraded.
     pub fn of(inventory: &Inventory, entry: &str) -> Self {
         let release = inventory.find(entry).and_then(|record| record.release.as_ref());
-        if release.is_some_and(|release| release.objects.is_none()) { Self::Owed } else { Self::LeftAlone }
+        if release.is_some_and(|release| release.objects.is_none() && !release.was_ready) {
+            Self::Owed
+        } else {
+            Self::LeftAlone
+        }
     }
 }
 

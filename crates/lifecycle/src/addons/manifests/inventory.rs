@@ -39,11 +39,15 @@ pub struct InventoryEntry {
 
 /// The Helm release of an entry, which has the entry's name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct ReleaseRecord {
     /// The namespace of the release.
     pub namespace: String,
     /// The objects of the release; `None` until Helm has succeeded and they have become ready.
     pub objects: Option<BTreeSet<ObjectId>>,
+    /// Whether this revision has been ready before, although `objects` is `None` while edits are undone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_ready: bool,
 }
 
 impl Inventory {

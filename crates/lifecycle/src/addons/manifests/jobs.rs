@@ -3,6 +3,7 @@
 use cluster::kube::{ApiError, ObjectPath, Storage};
 use kubeadm::network::HELM_RELEASE;
 use kubeadm::observed::node_object::condition;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::comparison::{MANAGER, Rejection};
@@ -20,6 +21,15 @@ const FAILURE_REASONS: [&str; 5] = [
     "PodFailurePolicy",
 ];
 
+/// How far a Job has come.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum JobProgress {
+    /// The Job is complete, and a manifest of the file has created it.
+    Complete,
+    /// The Job has failed, or none of its Pods has started.
+    Unsuccessful,
+}
+
 impl Cluster {
     /// Returns the Job at `path` that the file or the release of `wanted` has created, if it has failed, or if it cannot become `wanted` and is complete or stuck.
     /// Fails if `wanted` is invalid.
@@ -36,13 +46,12 @@ impl Cluster {
             is_created_by_file(job) || release(wanted).is_some_and(|name| release(job) == Some(name))
         };
         let Some(present) = self.client.find(path).await?.filter(is_own) else { return Ok(None) };
-        let has = |name| condition(&present, name).is_some_and(|found| found["status"] == "True");
         let dry_run = async |path: &ObjectPath, job: &Value| {
             self.client.apply_server_side(path, job, MANAGER, Storage::DryRun).await
         };
-        let is_spent = has("Failed")
+        let is_spent = has(&present, "Failed")
             || (dry_run(path, wanted).await.is_err_and(|error| error.is_final())
-                && (has("Complete") || self.is_stuck(&present).await?));
+                && (has(&present, "Complete") || self.is_stuck(&present).await?));
         if is_spent {
             let mut successor = wanted.clone();
             successor["metadata"]["name"] = TRIAL_NAME.into();
@@ -51,17 +60,22 @@ impl Cluster {
         Ok(is_spent.then_some(present))
     }
 
-    /// Those of the Jobs that the file has created, and that are complete.
-    pub(super) async fn complete_jobs(&mut self, jobs: Vec<ObjectId>) -> Result<Vec<ObjectId>, ApiError> {
-        let is_complete =
-            |job: &Value| condition(job, "Complete").is_some_and(|found| found["status"] == "True");
-        let mut complete = Vec::new();
+    /// Those of the Jobs that have made this progress.
+    pub(super) async fn find_jobs(
+        &mut self,
+        jobs: Vec<ObjectId>,
+        progress: JobProgress,
+    ) -> Result<Vec<ObjectId>, ApiError> {
+        let mut found = Vec::new();
         for id in jobs {
-            if self.find(&id).await?.is_some_and(|(_, job)| is_created_by_file(&job) && is_complete(&job)) {
-                complete.push(id);
-            }
+            let Some((_, job)) = self.find(&id).await? else { continue };
+            let is_meant = match progress {
+                JobProgress::Complete => is_created_by_file(&job) && has(&job, "Complete"),
+                JobProgress::Unsuccessful => has(&job, "Failed") || self.is_stuck(&job).await?,
+            };
+            found.extend(is_meant.then_some(id));
         }
-        Ok(complete)
+        Ok(found)
     }
 
     /// The failure of a Job that has deleted itself, if its last Event still reports one.
@@ -90,4 +104,8 @@ impl Cluster {
             .await?;
         Ok(!pending.is_empty() && !pending.contains(&false))
     }
+}
+
+fn has(job: &Value, name: &str) -> bool {
+    condition(job, name).is_some_and(|found| found["status"] == "True")
 }

@@ -29,6 +29,7 @@ use serde_json::Value;
 pub use application::ApplyProgress;
 pub use comparison::{ObjectComparison, ObjectOutcome, changed_fields, without_secrets};
 pub use inventory::{Inventory, InventoryEntry, ReleaseRecord};
+pub use jobs::JobProgress;
 pub use kubectl_fields::KubectlFields;
 pub use object_id::{DEFINITION, ObjectId};
 pub use readiness::Obstacle;

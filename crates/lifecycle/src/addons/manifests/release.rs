@@ -62,15 +62,14 @@ impl ReleaseState {
         self.status == "uninstalling"
     }
 
-    /// Whether a run has left a latest revision that the next run discards. The caller's lock excludes a run that is still active.
+    /// Whether a run has left the latest revision pending. The caller's lock excludes a run that is still active.
     pub fn is_interrupted(&self) -> bool {
-        // An upgrade would skip the hooks that a failed installation still owes.
-        let is_failed_installation = self.status == "failed" && self.revision == 1;
-        if self.is_being_removed() {
-            self.is_own
-        } else {
-            (self.is_pending() || is_failed_installation) && self.inputs.is_some()
-        }
+        if self.is_being_removed() { self.is_own } else { self.is_pending() && self.inputs.is_some() }
+    }
+
+    /// Whether the installation has failed, and no upgrade has succeeded since.
+    pub fn is_failed_installation(&self) -> bool {
+        self.status == "failed" && self.base == self.revision
     }
 
     /// Whether the next run upgrades the release, and does not install it again.
@@ -174,14 +173,13 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_installation_is_repeated_and_a_failed_upgrade_is_kept() {
+    fn a_failed_installation_is_upgraded_so_that_its_generated_keys_stay() {
         let labels = release_labels(None, "inputs");
         let failed = ReleaseState::of(&[revision(1, "failed", &labels)]).unwrap();
-        assert!(failed.is_interrupted() && !failed.is_upgradable());
-        let first = revision(1, "deployed", &labels);
-        let labels = release_labels(ReleaseState::of(std::slice::from_ref(&first)).as_ref(), "others");
-        let failed = ReleaseState::of(&[first, revision(2, "failed", &labels)]).unwrap();
-        assert!(!failed.is_interrupted() && failed.is_upgradable());
+        assert!(failed.is_failed_installation() && failed.is_upgradable() && !failed.is_interrupted());
+        let later =
+            ReleaseState::of(&[revision(1, "deployed", &labels), revision(2, "failed", &labels)]).unwrap();
+        assert!(!later.is_failed_installation());
     }
 
     #[test]

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::release::forget_interrupted;
 use super::{
-    ApplyProgress, Cluster, Inventory, ObjectComparison, ObjectFate, ObjectId, Objects, Obstacle,
-    ReleaseRecord, ReleaseState, RemovalOrder, failed,
+    ApplyProgress, Cluster, Inventory, JobProgress, ObjectComparison, ObjectFate, ObjectId, Objects,
+    Obstacle, ReleaseRecord, ReleaseState, RemovalOrder, failed,
 };
 use crate::node::{NodeError, administrator};
 use crate::protocol::{Agent, Refusal, Request};
@@ -158,18 +158,21 @@ impl Request for FinishEntry {
     }
 }
 
-/// Returns those of the Jobs that the file has created, and that are complete.
+/// Returns those of the Jobs that have made this progress.
 #[derive(Serialize, Deserialize)]
-pub struct FindCompleteJobs(pub Vec<ObjectId>);
+pub struct FindJobs {
+    pub jobs: Vec<ObjectId>,
+    pub progress: JobProgress,
+}
 
-impl Request for FindCompleteJobs {
+impl Request for FindJobs {
     type Answer = Vec<ObjectId>;
-    const NAME: &str = "manifests/CompleteJobs";
+    const NAME: &str = "manifests/FindJobs";
     const DOING: &str = WORKING;
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         let mut cluster = Cluster::connect(agent.context).await?;
-        Ok(cluster.complete_jobs(self.0).await.map_err(failed)?)
+        Ok(cluster.find_jobs(self.jobs, self.progress).await.map_err(failed)?)
     }
 }
 
