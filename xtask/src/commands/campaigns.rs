@@ -87,6 +87,12 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("`cluster apply` upgrades over several minor versions while a client writes")
         .time("30 min")
         .example("--releases v1.36.8,v1.37.3"),
+    Command::campaign("add-ons", add_ons::FLAGS, add_ons::run)
+        .about("real charts and manifests give the same objects as with Helm and kubectl; the time and memory of their plan")
+        .results("Add-ons")
+        .time("30 min")
+        .takes("[helm-4 | helm-3 | benchmark | ADD-ON | PART/ADD-ON]...")
+        .example("helm-4/traefik --keep"),
     Command::campaign("zones", zones::FLAGS, zones::run)
         .about("each of three zones is cut off while a client writes")
         .results("Zones")

@@ -2,6 +2,7 @@
 //!
 //! `table.rs` lists the commands, and `campaigns.rs` the campaigns.
 
+mod add_ons;
 pub mod all;
 mod bench;
 pub mod build;
