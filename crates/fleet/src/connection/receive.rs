@@ -40,14 +40,16 @@ pub(super) fn receive_file(directory: &str, path: &str, length: u64) -> String {
 
 /// Returns commands that read parts, each after a line with its length, until that length is 0. They acknowledge each part
 /// with a line, and also the whole file if `accept` succeeds. Until then the file has the name `$new`, which no other run
-/// uses, and which is removed however the shell exits.
+/// uses, and which is removed however the shell exits. Nothing is created before the first part, because the sender may still
+/// refuse the host.
 fn receive(directory: &str, path: &str, unpack: &str, accept: &str) -> String {
     let (directory, path) = (ShellWord::new(directory), ShellWord::new(path));
     format!(
         "new={path}.$$; trap 'rm -f \"$new\"' EXIT; trap 'exit 1' HUP INT PIPE TERM; \
          limit='timeout {PART_TIMEOUT_SECONDS}'; $limit true 2>/dev/null || limit=; \
-         umask 077 && mkdir -p {directory} && \
-         {{ while $limit sh -c 'read -r part && test \"$part\" -gt 0 && exec head -c \"$part\"'; do echo >&3; done | \
+         read -r part && umask 077 && mkdir -p {directory} && \
+         {{ while test \"$part\" -gt 0 && $limit head -c \"$part\" && echo >&3; do \
+         part=$($limit sh -c 'read -r part && echo \"$part\"') || break; done | \
          {unpack} >\"$new\"; }} 3>&1 && {accept} && mv \"$new\" {path} && echo received"
     )
 }
@@ -128,6 +130,15 @@ mod tests {
         finish(&session, process);
         session.end(Silence::Ended);
         fs::read_dir(place.path()).unwrap().map(|file| fs::read(file.unwrap().path()).unwrap()).collect()
+    }
+
+    #[test]
+    fn a_host_that_is_sent_nothing_gets_no_directory() {
+        let place = tempfile::tempdir().unwrap();
+        let directory = format!("{}/programs", place.path().display());
+        let receiver = shell(&receive_file(&directory, &format!("{directory}/file"), 6));
+        Session::of(receiver).unwrap().end(Silence::Ended);
+        assert_eq!(fs::read_dir(place.path()).unwrap().count(), 0);
     }
 
     #[test]
