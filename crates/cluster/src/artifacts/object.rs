@@ -11,6 +11,8 @@ pub const KUBE_SYSTEM: &str = "kube-system";
 pub const NODE_LEASES: &str = "kube-node-lease";
 /// The namespace everyone may read.
 pub const KUBE_PUBLIC: &str = "kube-public";
+/// The annotation in which `kubectl apply` stores an object as its file has it.
+pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// A document for the API server.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,5 +1,6 @@
 //! Redacts documents whose fields are known.
 
+use cluster::artifacts::object::LAST_APPLIED;
 use serde_json::{Map, Value};
 
 use super::known::Known;
@@ -25,7 +26,6 @@ const RENEWED: [&str; 2] = ["client-certificate-data", "client-key-data"];
 /// The annotation domains whose meaning is known. `kubectl apply`'s annotation is an exception, because it contains whole
 /// objects.
 const ANNOTATIONS: [&str; 3] = ["k8s.io/", "kubernetes.io/", "kubewright.dev/"];
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Redacts the secrets of documents.
 pub(super) struct Cleaner {

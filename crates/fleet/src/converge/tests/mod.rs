@@ -138,8 +138,8 @@ fn a_changed_file_changes_the_cluster() {
         ("cp1", ConfigureCluster),
         ("cp1", ConfigureNode),
         ("w1", ConfigureNode),
-        ("cp2", Remove),
         ("w1", Mark),
+        ("cp2", Remove),
     ];
     assert_eq!(log.reports, [steps(&expected)], "{log:?}");
     assert_eq!(Vec::from_iter(world.cluster.nodes.keys()), ["cp1", "w1"]);

@@ -21,7 +21,7 @@ const OF_OTHER_PROGRAMS: &[(&str, &str)] = &[
     ("etcd", "advertise-client-urls listen-client-http-urls listen-client-urls quota-backend-bytes"),
     ("firewall-cmd", "add-port"),
     ("flannel", "iface"),
-    ("helm", "set"),
+    ("helm", "set username"),
     ("iptables", "comment dport to-destination"),
     ("k0s", "profile"),
     (
@@ -38,7 +38,12 @@ const OF_OTHER_PROGRAMS: &[(&str, &str)] = &[
 ];
 
 /// Sources whose strings are mostly scripts and command lines of other programs.
-const SCRIPTS: [&str; 3] = ["dev/src/", "lifecycle/src/hard_way/", "lifecycle/src/etcd/snapshot/kept.rs"];
+const SCRIPTS: [&str; 4] = [
+    "dev/src/",
+    "fleet/src/file/manifests/other_tools/",
+    "lifecycle/src/hard_way/",
+    "lifecycle/src/etcd/snapshot/kept.rs",
+];
 /// The beginnings of strings that look like a command, and are none.
 const NO_COMMANDS: [&str; 2] = ["kubewright encryption plan v1", "kubewright v{"];
 /// The sources of the `cluster` commands.

@@ -3,6 +3,7 @@
 //! Server-side apply removes only the fields of its own manager. These others stay, and no run removes them, because the
 //! administrator may have taken over an add-on with a manifest that is not the one that was installed.
 
+use cluster::artifacts::object::LAST_APPLIED;
 use cluster::kube::{Client, ObjectPath};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -13,7 +14,6 @@ use super::comparison::MANAGER;
 const SERVER_SIDE_MANAGER: &str = "kubectl";
 /// The managers of a plain `kubectl apply`. They also own the server's defaults, so only the annotation says what a file has set.
 const CLIENT_SIDE_MANAGERS: [&str; 2] = ["kubectl-client-side-apply", "before-first-apply"];
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Fields of one object that only `kubectl apply` has set.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
