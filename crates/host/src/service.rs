@@ -174,7 +174,7 @@ impl ServiceManager {
                 Invocation::new("journalctl", &arguments)
             }
             (Self::Systemd, Query::ServiceUnit(service)) => {
-                let properties = "--property=LoadState,FragmentPath,ExecStart,Environment,EnvironmentFiles,MainPID,DropInPaths,OOMScoreAdjust,ExecMainCode,ExecMainStatus";
+                let properties = "--property=LoadState,FragmentPath,ExecStart,Environment,EnvironmentFiles,MainPID,DropInPaths,OOMScoreAdjust,LimitNOFILESoft,ExecMainCode,ExecMainStatus";
                 Invocation::new("systemctl", &["show", properties, service])
             }
             (
