@@ -87,7 +87,7 @@ impl Explain for ConformanceError {
             Self::Pattern { .. } => "see: kubewright explain conformance.selection".into(),
             Self::NothingSelected => "change --focus or --skip, or add --mode full".into(),
             Self::Runtime { .. } => {
-                "the machine needs containerd and its configuration: kubewright node prepare; see also containerd.log in the \
+                "the machine needs containerd: kubewright node prepare; see also containerd.log in the \
                  directory with the results"
                     .into()
             }

@@ -1,4 +1,4 @@
-//! The releases of containerd: which one new hosts get, which lack security fixes, and which upgrades the project supports.
+//! The releases of containerd: which one new hosts get, which lack support or security fixes, and which upgrades the project supports.
 //!
 //! See `RELEASES.md` in containerd's repository.
 
@@ -12,6 +12,10 @@ pub const VULNERABILITIES: &str = "CVE-2026-53490, CVE-2026-156993 and CVE-2026-
 /// The first release of each line that has the fixes for [`VULNERABILITIES`].
 const FIRST_FIXED: [ContainerdVersion; 2] =
     [ContainerdVersion::new(2, 3, 9), ContainerdVersion::new(2, 4, 4)];
+/// The oldest line that the project still supports. 2.1 ended in July 2026, and 2.2 in November 2026.
+const OLDEST_SUPPORTED: (u64, u64) = (2, 3);
+/// Until March 2027, two maintainers add to this line what Google Kubernetes Engine needs. Its regular support ended in 2025.
+const EXTENDED: (u64, u64) = (2, 0);
 /// The upgrades that may leave out lines, as major and minor versions.
 const LONG_STEPS: [[(u64, u64); 2]; 5] =
     [[(1, 6), (2, 0)], [(1, 7), (2, 0)], [(1, 6), (2, 3)], [(1, 7), (2, 3)], [(2, 0), (2, 3)]];
@@ -65,6 +69,22 @@ impl ContainerdVersion {
     /// Whether the release is known to lack the fixes for [`VULNERABILITIES`].
     pub fn lacks_fixes(self) -> bool {
         self.with_fixes() != self
+    }
+
+    /// Why hosts should leave this release, as a clause.
+    pub fn flaw(self) -> Option<String> {
+        Some(match self.line() {
+            EXTENDED => format!("containerd {self} has only limited support, which ends in March 2027"),
+            line if line < OLDEST_SUPPORTED => format!("containerd {self} has no support any more"),
+            _ if self.lacks_fixes() => format!("containerd {self} lacks the fixes for {VULNERABILITIES}"),
+            _ => return None,
+        })
+    }
+
+    /// The line that a node needs first, such as `2.2`, if no direct upgrade leads to [`Self::usual_successor`].
+    pub fn line_on_the_way(self) -> Option<String> {
+        let is_too_far = self.obstacle_to(self.usual_successor()) == Some(UpgradeObstacle::TooFar);
+        is_too_far.then(|| format!("{}.{}", self.major, self.minor.saturating_add(1)))
     }
 
     /// This release, or the first later one of its line that has the fixes.
@@ -145,5 +165,21 @@ mod tests {
         for (installed, expected) in [("1.6.20", "2.3.9"), ("2.3.12", "2.3.12"), ("2.4.2", "2.4.4")] {
             assert_eq!(version(installed).usual_successor(), version(expected));
         }
+    }
+
+    #[test]
+    fn lines_that_have_ended_are_named_and_still_accepted() {
+        for (release, flaw, on_the_way) in [
+            ("1.7.28", "has no support any more", None),
+            ("2.0.7", "has only limited support", None),
+            ("2.1.9", "has no support any more", Some("2.2")),
+            ("2.2.1", "has no support any more", None),
+            ("2.3.8", "lacks the fixes", None),
+        ] {
+            assert!(version(release).flaw().unwrap().contains(flaw), "{release}");
+            assert_eq!(version(release).line_on_the_way().as_deref(), on_the_way, "{release}");
+        }
+        assert_eq!((LONG_TERM.flaw(), version("2.5.0").flaw()), (None, None));
+        assert_eq!(version("2.1.9").obstacle_to(version("2.2.1")), None);
     }
 }

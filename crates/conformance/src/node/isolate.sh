@@ -39,7 +39,11 @@ for program in kubelet e2e_node.test; do
 done
 
 # Use the cgroupfs driver, because systemd does not know the cgroups that are created here.
-sed 's/\(SystemdCgroup *= *\)true/\1false/' /etc/containerd/config.toml >containerd.toml
+if [ -e /etc/containerd/config.toml ]; then
+    sed 's/\(SystemdCgroup *= *\)true/\1false/' /etc/containerd/config.toml
+else
+    echo 'version = 2'
+fi >containerd.toml
 containerd --config containerd.toml >containerd.log 2>&1 &
 tries=0
 until ctr version >/dev/null 2>&1; do

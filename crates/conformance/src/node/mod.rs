@@ -109,8 +109,8 @@ pub fn test(
     words: &[&str],
 ) -> Result<NodeReport, ConformanceError> {
     let host = context.host;
-    if host.info(Path::new(containerd::CONFIG))?.is_none() {
-        return Err(ConformanceError::Runtime { reason: format!("{} does not exist", containerd::CONFIG) });
+    if host.find_program("containerd").is_none() && host.info(Path::new(containerd::CONFIG))?.is_none() {
+        return Err(ConformanceError::Runtime { reason: "containerd is not installed".into() });
     }
     context.say("reading the bundle");
     let bundle = (request.bundle.as_path(), &request.pin);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kubeadm::situation::Condition;
 use lifecycle::maintenance::runtime_upgrade::way_around;
 use lifecycle::settings::own_settings::Altered;
-use upstream::containerd::{ContainerdVersion, UpgradeObstacle, VULNERABILITIES};
+use upstream::containerd::{ContainerdVersion, UpgradeObstacle};
 
 use super::changes::Consequences;
 use super::{Action, FleetState, Step};
@@ -73,22 +73,26 @@ impl Consequences {
     }
 }
 
-/// Names the versions of containerd on the hosts that lack support or security fixes, and that the file leaves as they are.
+/// Names the versions of containerd that lack support or security fixes, and that the hosts will have after this file is applied.
 pub fn runtime_warnings(file: &ClusterFile, seen: &FleetState) -> Vec<String> {
     let found =
         seen.hosts.values().filter_map(|(found, _)| ContainerdVersion::parse(found.containerd.as_deref()?));
-    let staying: BTreeSet<_> = found.filter(|version| file.containerd() <= Some(*version)).collect();
+    flaws(found, file.containerd())
+}
+
+fn flaws(found: impl Iterator<Item = ContainerdVersion>, wanted: Option<ContainerdVersion>) -> Vec<String> {
+    let resulting: BTreeSet<_> = found.filter(|version| wanted <= Some(*version)).chain(wanted).collect();
     let warning = |version: ContainerdVersion| {
-        let flaw = match version.major {
-            1 => "has no support any more".to_owned(),
-            _ => version.lacks_fixes().then(|| format!("lacks the fixes for {VULNERABILITIES}"))?,
+        let (flaw, successor) = (version.flaw()?, version.usual_successor());
+        let setting = match version.line_on_the_way() {
+            Some(line) => {
+                format!("{FIELD} to the last patch release of {line}, and afterwards to {successor}")
+            }
+            None => format!("{FIELD}: {successor}"),
         };
-        Some(format!(
-            "containerd {version} {flaw}; to upgrade the hosts that have it, set {FIELD}: {}",
-            version.usual_successor()
-        ))
+        Some(format!("{flaw}; to upgrade the hosts that have it, set {setting}"))
     };
-    staying.into_iter().filter_map(warning).collect()
+    resulting.into_iter().filter_map(warning).collect()
 }
 
 /// Lets a worker node be the first to get a new containerd, because its failure costs no etcd member. The steps are sorted.
@@ -100,5 +104,28 @@ pub(super) fn begin_with_worker(steps: &mut [Step], is_of_worker: impl Fn(&Step)
             .and_then(|worker| group.get_mut(..=worker))
             .into_iter()
             .for_each(|before| before.rotate_right(1));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_versions_that_hosts_end_up_with_are_judged() {
+        let warnings = |found: &[&str], wanted: &str| {
+            flaws(
+                found.iter().copied().filter_map(ContainerdVersion::parse),
+                ContainerdVersion::parse(wanted),
+            )
+        };
+        let ended = "containerd 2.2.1 has no support any more; to upgrade the hosts that have it, set containerdVersion: 2.3.9";
+        assert_eq!(warnings(&["2.2.1", "2.3.9", "2.2.1"], ""), [ended]);
+        assert_eq!(warnings(&["2.1.9"], "2.2.1"), [ended]);
+        assert_eq!(warnings(&[], "2.2.1"), [ended]);
+        assert!(warnings(&["1.7.24", "2.2.1"], "2.3.9").is_empty());
+        assert!(
+            warnings(&["2.1.9"], "")[0].ends_with("the last patch release of 2.2, and afterwards to 2.3.9")
+        );
     }
 }

@@ -6,4 +6,5 @@ pub(crate) mod files;
 pub mod former_copy;
 pub mod kept_file;
 pub mod replacement;
+pub mod selinux;
 pub(crate) mod system_users;

@@ -4,6 +4,7 @@
 
 pub mod effect;
 pub mod files;
+pub mod open_files;
 mod registries;
 pub mod succession;
 
@@ -96,6 +97,7 @@ impl Needs {
 /// Also sets the sandbox image.
 fn serving_kubelets(config: &str, pause: &str) -> Result<String, Unfit> {
     let mut document = parse(config)?;
+    // Unlike `parse_for_edit`, this accepts the short name with which Docker's packages disable the CRI plugin.
     if !document.contains_key("version") && !document.contains_key("plugins") {
         document.insert("version", value(2));
     }
@@ -148,7 +150,7 @@ fn images<'a>(
 /// Sets `restrict_oom_score_adj`, so that no container gets a lower OOM score than the runtime. Lowering a score takes a
 /// capability that a machine which is itself a container may lack.
 fn with_restricted_scores(config: &str) -> Result<String, Unfit> {
-    let mut document = parse(config)?;
+    let mut document = parse_for_edit(config)?;
     let plugin = plugin(&document)?;
     inner(inner(document.as_table_mut(), "plugins")?, plugin)?.insert("restrict_oom_score_adj", value(true));
     Ok(document.to_string())
@@ -156,7 +158,7 @@ fn with_restricted_scores(config: &str) -> Result<String, Unfit> {
 
 /// Sets the cgroup driver of all runc runtimes. Layout, comments and all other settings are kept.
 pub fn with_driver(config: &str, driver: CgroupDriver) -> Result<String, Unfit> {
-    let mut document = parse(config)?;
+    let mut document = parse_for_edit(config)?;
     let plugin = plugin(&document)?;
     let plugins = inner(document.as_table_mut(), "plugins")?;
     let containerd = inner(inner(plugins, plugin)?, "containerd")?;
@@ -202,6 +204,18 @@ pub fn data_directory(host: &dyn Observe) -> Option<PathBuf> {
 
 pub(super) fn parse(config: &str) -> Result<DocumentMut, Unfit> {
     config.parse().map_err(|e: toml_edit::TomlError| Unfit::Malformed(e.message().to_owned()))
+}
+
+/// Parses a configuration that is about to get a setting. The versions differ only in what they call plugins, so a file that
+/// names none, or a missing file, gets version 2, which every release reads.
+fn parse_for_edit(config: &str) -> Result<DocumentMut, Unfit> {
+    let mut document = parse(config)?;
+    let is_filled =
+        |key| document.get(key).is_some_and(|it| it.as_array().is_none_or(|list| !list.is_empty()));
+    if !["version", "plugins", "disabled_plugins", "required_plugins"].into_iter().any(is_filled) {
+        document.insert("version", value(2));
+    }
+    Ok(document)
 }
 
 /// The version of a configuration. Without a `version` key, it is 1.
@@ -271,7 +285,8 @@ mod tests {
     #[test]
     fn what_cannot_be_edited_is_refused() {
         let check = |config, error| check(config, CgroupDriver::Systemd, Err(error));
-        check("", Unfit::Version(1));
+        check("[plugins.cri]\n", Unfit::Version(1));
+        check("disabled_plugins = ['zfs']\n", Unfit::Version(1));
         check("version = 2\nplugins = 3\n", Unfit::Shape("plugins"));
         assert!(matches!(with_driver("a = ", CgroupDriver::Systemd), Err(Unfit::Malformed(_))));
     }
@@ -309,5 +324,26 @@ mod tests {
         }
         let on_node = Needs { keeps_driver: true, ..needs }.adapt("version = 3\n").unwrap();
         assert!(on_node.contains("pause") && !on_node.contains("SystemdCgroup"), "{on_node}");
+    }
+
+    /// Ubuntu's package has no configuration file.
+    #[test]
+    fn each_setting_can_be_the_first_of_a_configuration() {
+        let on_node = Needs { keeps_driver: true, ..Needs::default() };
+        for config in ["", "# root = '/srv'\n", "disabled_plugins = []\n[debug]\nlevel = 'info'\n"] {
+            for (edited, expected) in [
+                (Needs { has_registries: true, ..on_node }.adapt(config), "config_path"),
+                (Needs { restricted_scores: true, ..on_node }.adapt(config), "restrict_oom_score_adj"),
+                (with_driver(config, CgroupDriver::Systemd), SETTING),
+            ] {
+                let edited = edited.unwrap();
+                assert_eq!(version(&parse(&edited).unwrap()), 2, "{edited}");
+                assert!(
+                    edited.contains(expected) && config.lines().all(|it| edited.contains(it)),
+                    "{edited}"
+                );
+            }
+            assert_eq!(on_node.adapt(config).unwrap(), config);
+        }
     }
 }

@@ -14,6 +14,7 @@ use host::files::FileSpec;
 use host::{FileKind, Host, HostError, KeepTop, Observe};
 
 use super::{DIRECTORY, is_plain};
+use crate::actions::host::selinux;
 use crate::observed::kubewright_release::KubewrightRelease;
 
 /// The directories of permanent installations. The last two are the targets of `/usr/local` and `/opt` on systems with a
@@ -105,8 +106,7 @@ fn copy(host: &dyn Host, copy: &Path) -> Result<Option<PathBuf>, HostError> {
     if !present.is_some_and(|present| present == program || is_newer(&present)) {
         host.write_file(&FileSpec::new(copy, 0o755, &program).owned_by(0, 0))?;
     }
-    // A new file has the label of its directory, not that of the policy.
-    if host.exists(Path::new(SELINUX_ENFORCE)) && host.find_program("restorecon").is_some() {
+    if selinux::can_relabel(host)? {
         host.act(Action::Relabel(&[copies.into(), copy.into()]))?;
     }
     Ok(None)

@@ -6,7 +6,7 @@ use cri::{Failure, RUNTIME_READY};
 use host::Code;
 use host::service::{Query, exists};
 use kubeadm::actions::bundled::layout::Layout;
-use kubeadm::actions::node::containerd::CONFIG;
+use kubeadm::actions::node::containerd::{CONFIG, open_files};
 use kubeadm::observed::containerd::NAME;
 use kubeadm::observed::evidence;
 use kubeadm::observed::service::Service;
@@ -20,7 +20,7 @@ use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] = &[unreachable, not_ready, unprotected];
+pub(super) const RULES: &[Rule] = &[unreachable, not_ready, unit_settings];
 
 /// The service behind the socket that the kubelet calls, if this machine has it.
 pub(super) fn service(look: &Look<'_>) -> Option<&'static str> {
@@ -143,28 +143,35 @@ fn not_ready(look: &Look<'_>) -> Vec<Fault> {
     conditions.map(fault).collect()
 }
 
-/// containerd has the unit that Kubewright 0.3.0 has installed, and no drop-in makes up for it.
-fn unprotected(look: &Look<'_>) -> Vec<Fault> {
+/// containerd's unit leaves Pods with systemd's limit of open files, or is that of Kubewright 0.3.0, and no drop-in makes up for it.
+fn unit_settings(look: &Look<'_>) -> Vec<Fault> {
     const DIRECTORY: &str = "/etc/systemd/system/containerd.service.d";
-    let is_former = |service: Service| {
-        let (text, layout) = (look.text(&service.unit)?, Layout::observe(look.host).ok()?);
+    let Some(unit) = Service::observe(look.host, NAME) else { return Vec::new() };
+    let is_former = || {
+        let (text, layout) = (look.text(&unit.unit)?, Layout::observe(look.host).ok()?);
         Some(layout.is_unprotected_runtime_unit(text.as_bytes()))
     };
-    let service = Service::observe(look.host, NAME).filter(|service| service.oom_score == Some(0));
-    if service.and_then(is_former) != Some(true) {
+    let is_unprotected = unit.oom_score == Some(0) && is_former() == Some(true);
+    let has_few_files = service(look) == Some(NAME)
+        && look.observed("containerd's unit", open_files::is_default(look.host, &unit)) == Some(true);
+    let lacking = [
+        is_unprotected
+            .then_some(("containerd is not protected from the out-of-memory killer", "OOMScoreAdjust=-999")),
+        has_few_files.then_some(("Pods can open only 1024 files", open_files::SETTING)),
+    ];
+    let (effects, settings): (Vec<&str>, Vec<&str>) = lacking.into_iter().flatten().unzip();
+    if effects.is_empty() {
         return Vec::new();
     }
-    let message =
-        "containerd is not protected from the out-of-memory killer, and Pods can open only 1024 files";
     // The owner may have a file of this name, even one without a last line end.
-    let settings = r"\n[Service]\nOOMScoreAdjust=-999\nLimitNOFILE=1048576\n";
+    let text = format!(r"\n[Service]\n{}\n", settings.join(r"\n"));
     vec![
-        Fault::note(Part::Runtime, Code("doctor.runtime-unit"), message)
-            .repair("create a directory for its settings", format!("mkdir -p {DIRECTORY}"))
-            .repair("set both", format!("printf '{settings}' | tee -a {DIRECTORY}/10-limits.conf"))
-            .repair("let systemd read them", "systemctl daemon-reload")
+        Fault::note(Part::Runtime, Code("doctor.runtime-unit"), effects.join(", and "))
+            .repair("create a directory for containerd's settings", format!("mkdir -p {DIRECTORY}"))
+            .repair("add what is missing", format!("printf '{text}' | tee -a {DIRECTORY}/10-limits.conf"))
+            .repair("let systemd read the file", "systemctl daemon-reload")
             .repair(
-                "restart containerd; Pods keep running, and new ones get the limit",
+                "restart containerd; Pods keep running, and new ones get its settings",
                 "systemctl restart containerd",
             ),
     ]

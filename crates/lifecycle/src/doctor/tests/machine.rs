@@ -108,3 +108,26 @@ fn a_member_that_does_not_start_gets_its_data_from_the_others_or_from_its_databa
     assert_eq!(advice(Ok(others)), "kubewright etcd rejoin https://10.0.0.2:2379");
     assert_eq!(advice(Err("refused".into())), "kubewright etcd recover; kubewright etcd restore --help");
 }
+
+#[test]
+fn the_default_limit_of_open_files_is_a_note_where_containerd_runs_the_pods() {
+    let notes = |endpoint, limit: u32| {
+        let mut all = found(|case| {
+            case.endpoint = endpoint;
+            case.machine.programs.extend(["mkdir", "printf", "tee"]);
+            case.machine.says("ServiceExists(\"containerd\")", output(true, "LoadState=loaded\n")).unit(
+                "containerd",
+                "/usr/bin/containerd",
+                &format!("OOMScoreAdjust=-999\nLimitNOFILESoft={limit}"),
+            );
+        });
+        all.retain(|fault| fault.code.0 == "doctor.runtime-unit");
+        all
+    };
+    let note = notes(cri::endpoint::CONTAINERD, 1024).remove(0);
+    assert_eq!((note.message.as_str(), note.is_error()), ("Pods can open only 1024 files", false));
+    assert!(commands(&note)[1].starts_with(r"printf '\n[Service]\nLimitNOFILE=1048576\n' |"));
+    assert!(
+        notes(cri::endpoint::CONTAINERD, 20000).is_empty() && notes(cri::endpoint::CRIO, 1024).is_empty()
+    );
+}

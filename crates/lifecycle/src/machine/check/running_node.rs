@@ -57,8 +57,8 @@ impl RunningNode {
             return Vec::new();
         }
         let Some((_, version)) = containerd::installed(host) else { return Vec::new() };
-        let unfixed = software::unfixed(containerd::NAME, &version.to_string());
-        software::unfit_settings(host, true).map(|(remark, _)| remark).into_iter().chain(unfixed).collect()
+        let outdated = software::outdated(containerd::NAME, &version.to_string());
+        software::unfit_settings(host, true).map(|(remark, _)| remark).into_iter().chain(outdated).collect()
     }
 }
 

@@ -14,7 +14,7 @@ use kubeadm::observed::packages::{self, Installed};
 use kubeadm::preflight::extra::Extra;
 use kubeadm::preflight::{Check, checks};
 use serde_json::Value;
-use upstream::containerd::{ContainerdVersion, VULNERABILITIES};
+use upstream::containerd::ContainerdVersion;
 
 use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::machine::prepare::{effect, facts::serving, runtime};
@@ -83,22 +83,19 @@ fn runtimes(look: &Look<'_>) -> Vec<Fact> {
     vec![
         Fact::new("container-runtimes", CheckResult::texts(installed)).with(remarks),
         Fact::new("running-runtimes", look.running_runtimes())
-            .with(look.versions.iter().flatten().filter_map(|it| unfixed(&it.name, &it.version))),
+            .with(look.versions.iter().flatten().filter_map(|it| outdated(&it.name, &it.version))),
         Fact::new("cgroup-driver", driver).with(agreed),
     ]
 }
 
-/// Names a containerd that lacks known security fixes.
-pub(super) fn unfixed(name: &str, version: &str) -> Option<Remark> {
-    let version = ContainerdVersion::parse(version).filter(|it| name == "containerd" && it.lacks_fixes())?;
-    let remark = Remark::new(
-        HostReadiness::Note,
-        format!("containerd {version} lacks the fixes for {VULNERABILITIES}"),
-    );
-    Some(
-        remark
-            .fixed_by(format!("install {} or later: kubewright node runtime upgrade", version.with_fixes())),
-    )
+/// Names a containerd that lacks support or known security fixes.
+pub(super) fn outdated(name: &str, version: &str) -> Option<Remark> {
+    let version = ContainerdVersion::parse(version).filter(|_| name == "containerd")?;
+    let help = match version.line_on_the_way() {
+        Some(line) => format!("install {line} first: kubewright node runtime upgrade {line}"),
+        None => format!("install {} or later: kubewright node runtime upgrade", version.usual_successor()),
+    };
+    Some(Remark::new(HostReadiness::Note, version.flaw()?).fixed_by(help))
 }
 
 /// What containerd makes of its settings.
@@ -190,12 +187,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_containerd_without_the_fixes_is_named() {
-        for (version, expected) in
-            [("v2.3.4", true), ("2.4.2", true), ("v2.3.9", false), ("v2.5.0", false), ("", false)]
-        {
-            assert_eq!(unfixed("containerd", version).is_some(), expected, "{version}");
+    fn an_outdated_containerd_is_named_with_a_step_that_is_allowed() {
+        let usual = Some("install 2.3.9 or later: kubewright node runtime upgrade");
+        for (version, expected) in [
+            ("1.6.20~ds1", usual),
+            ("2.1.0", Some("install 2.2 first: kubewright node runtime upgrade 2.2")),
+            ("2.2.1", usual),
+            ("v2.3.4", usual),
+            ("2.4.2", Some("install 2.4.4 or later: kubewright node runtime upgrade")),
+            ("v2.3.9", None),
+            ("v2.5.0", None),
+            ("", None),
+        ] {
+            assert_eq!(
+                outdated("containerd", version).and_then(|it| it.help).as_deref(),
+                expected,
+                "{version}"
+            );
         }
-        assert!(unfixed("cri-o", "2.3.4").is_none());
+        assert!(outdated("cri-o", "2.3.4").is_none());
     }
 }

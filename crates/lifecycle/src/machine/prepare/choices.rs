@@ -5,6 +5,8 @@ use std::path::Path;
 use cluster::artifacts::layout::SELINUX_ENFORCE;
 use host::Observe;
 use kubeadm::actions::bundled::error::PrepareError;
+use kubeadm::actions::bundled::layout::Layout;
+use kubeadm::actions::host::selinux;
 
 use super::step::{Content, Step};
 
@@ -32,18 +34,18 @@ pub(super) fn permissive(host: &dyn Observe) -> Result<Vec<Step>, PrepareError> 
     Ok(steps)
 }
 
-/// Returns the step that relabels programs outside `/usr`, where SELinux might not let a service start them.
+/// Returns the step that relabels programs outside `/usr`, where SELinux might not let a service start them, and those of the
+/// container runtime, which has a domain of its own. The kubelet in `/usr` is left out, because its domain in Debian's policy
+/// cannot reach containerd.
 pub(super) fn labels(host: &dyn Observe, steps: &[Step]) -> Result<Option<Step>, PrepareError> {
+    let needs_label =
+        |path: &Path| !path.starts_with("/usr") || Layout::is_of_runtime(&path.to_string_lossy());
     let program = |step: &Step| match step {
-        Step::Write { path, mode, .. } if mode & 0o111 != 0 && !path.starts_with("/usr") => {
-            Some(path.clone())
-        }
+        Step::Write { path, mode, .. } if mode & 0o111 != 0 && needs_label(path) => Some(path.clone()),
         _ => None,
     };
     let programs: Vec<_> = steps.iter().filter_map(program).collect();
-    let is_needed =
-        host.info(Path::new(SELINUX_ENFORCE))?.is_some() && host.find_program("restorecon").is_some();
-    Ok((is_needed && !programs.is_empty()).then_some(Step::Relabel(programs)))
+    Ok((selinux::can_relabel(host)? && !programs.is_empty()).then_some(Step::Relabel(programs)))
 }
 
 /// Returns the steps that select the legacy variants.
@@ -95,18 +97,22 @@ mod tests {
     }
 
     #[test]
-    fn programs_apart_get_the_labels_of_programs() {
+    fn programs_apart_and_the_runtime_get_the_labels_of_programs() {
         let write =
             |path: &str, mode| Step::Write { path: path.into(), mode, content: Content::Made(Vec::new()) };
-        let steps =
-            [write("/opt/bin/kubelet", 0o755), write("/usr/bin/kubectl", 0o755), write("/etc/a", 0o644)];
+        let steps = [
+            write("/opt/bin/kubelet", 0o755),
+            write("/usr/local/bin/containerd", 0o755),
+            write("/usr/bin/kubelet", 0o755),
+            write("/etc/containerd/a", 0o644),
+        ];
         let mut host = FakeHost::ready();
         host.programs.insert("restorecon");
         assert!(labels(&host, &steps).unwrap().is_none());
         host.file(SELINUX_ENFORCE, "1");
         let Some(Step::Relabel(programs)) = labels(&host, &steps).unwrap() else { panic!("no labels") };
-        assert_eq!(programs, [Path::new("/opt/bin/kubelet")]);
-        assert!(labels(&host, &steps[1..]).unwrap().is_none());
+        assert_eq!(programs, ["/opt/bin/kubelet", "/usr/local/bin/containerd"].map(Path::new));
+        assert!(labels(&host, &steps[2..]).unwrap().is_none());
     }
 
     #[test]

@@ -47,6 +47,9 @@ pub(super) fn programs(
         }
         steps.extend(write(host, package, facts, path, entry)?);
     }
+    if has_runtime && facts.other_runtime().is_none() {
+        steps.extend(runtime::limit_of_open_files(host, facts, true)?);
+    }
     // Administrators edit containerd's configuration, so only missing settings are added.
     if has_config && facts.other_runtime().is_none() {
         let was_written = earlier.is_some_and(|earlier| earlier.has_written(config));

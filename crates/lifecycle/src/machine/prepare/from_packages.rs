@@ -130,6 +130,7 @@ impl Packages {
             steps.extend(content.map(|content| Step::Write { path: itself, mode: 0o755, content }));
         }
         if facts.other_runtime().is_none() {
+            steps.extend(runtime::limit_of_open_files(host, facts, !brings_runtime)?);
             steps.extend(runtime::configure_containerd(
                 host,
                 facts,
@@ -352,6 +353,7 @@ mod tests {
             "install kubelet, kubectl, kubernetes-cni, containerd",
             "keep kubelet, kubectl from being upgraded with the system",
             "write /etc/systemd/system/kubelet.service.d/10-kubeadm.conf",
+            "write /etc/systemd/system/containerd.service.d/00-open-files.conf",
             "configure containerd for Kubernetes",
         ];
         assert_eq!(steps, expected);

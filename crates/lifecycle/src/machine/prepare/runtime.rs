@@ -9,8 +9,9 @@ use cri::{CgroupDriver, Limits, Runtime};
 use host::Observe;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::node::containerd::Unfit;
-use kubeadm::actions::node::containerd::{self, Needs, files};
+use kubeadm::actions::node::containerd::{self, Needs, files, open_files};
 use kubeadm::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
+use kubeadm::observed::service::Service;
 
 use super::elsewhere::Elsewhere;
 use super::facts::Facts;
@@ -41,6 +42,21 @@ pub(super) fn configure_containerd(
     // Keep the original's mode, because the file may contain registry passwords.
     let mode = host.info(&elsewhere.config)?.map_or(0o644, |found| found.mode);
     Ok(vec![Step::Write { path: usual.to_owned(), mode, content }, elsewhere.tell()])
+}
+
+/// Returns the step that lets Pods open enough files, for a containerd whose unit comes from others. A node is left alone, because
+/// its containerd would have to restart.
+pub(super) fn limit_of_open_files(
+    host: &dyn Observe,
+    facts: &Facts,
+    is_there: bool,
+) -> Result<Option<Step>, PrepareError> {
+    let service = Service::observe(host, CONTAINERD.name);
+    if facts.is_in_use || is_there && service.is_none() {
+        return Ok(None);
+    }
+    let drop_in = open_files::missing_drop_in(host, service.as_ref())?;
+    Ok(drop_in.map(|(path, content)| Step::Write { path, mode: 0o644, content: Content::Made(content) }))
 }
 
 /// Returns the settings that the file itself needs (its imports may provide the rest) and the adapted text, or `None`
@@ -178,5 +194,16 @@ mod tests {
         assert_eq!(configured("version = 3\n", None), newer);
         assert_eq!(configured("version = 3\n", Some("v2.3.4")), newer);
         assert!(configured("version = 3\n", Some("v2.4.0")).is_ok());
+    }
+
+    #[test]
+    fn an_existing_containerd_gets_a_limit_of_open_files_unless_the_host_is_a_node() {
+        let mut host = FakeHost::ready();
+        host.unit("containerd", "/usr/bin/containerd", "LimitNOFILESoft=1024");
+        let step = |is_in_use| {
+            let facts = Facts { is_in_use, ..Facts::observe(&host, false).unwrap() };
+            limit_of_open_files(&host, &facts, true).unwrap()
+        };
+        assert!(step(false).unwrap().concerns_runtime() && step(true).is_none());
     }
 }

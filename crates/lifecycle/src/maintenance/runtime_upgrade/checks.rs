@@ -6,13 +6,13 @@ use cri::{Limits, Runtime};
 use host::facts::architecture;
 use host::service::{ServiceManager, is_active};
 use host::{FileKind, HostError, Observe};
-use kubeadm::Context;
 use kubeadm::actions::bundled::{BundleRelease, Package};
 use kubeadm::actions::host::kept_file::KeptFile;
 use kubeadm::actions::node::containerd::{Unfit, succession};
 use kubeadm::observed::containerd::{self, NAME, version_of};
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::service::Service;
+use kubeadm::{Context, Event};
 use upstream::containerd::{ContainerdVersion, LONG_TERM, UpgradeObstacle};
 use upstream::node_files::CONTAINERD_PROGRAMS;
 
@@ -181,6 +181,9 @@ impl Present {
             let help =
                 format!("give both the same first: kubewright node cgroup-driver migrate {}", own.name());
             return Err(RuntimeError::refused(reason, help));
+        }
+        if let Some(warning) = settings.warning {
+            context.tell(Event::warning(warning));
         }
         let switch = Switch {
             from: self.version.to_string(),

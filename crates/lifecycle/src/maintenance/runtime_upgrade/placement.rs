@@ -7,6 +7,7 @@ use host::Observe;
 use host::commands::DEFAULT_SEARCH_PATH;
 use kubeadm::actions::bundled::layout::{APART, LOCAL_PROGRAMS, search_path};
 use kubeadm::actions::host::kept_file::KeptFile;
+use kubeadm::actions::node::containerd::open_files;
 use kubeadm::actions::unit;
 use kubeadm::observed::containerd::{NAME, is_of_distribution};
 use kubeadm::observed::service::Service;
@@ -22,7 +23,7 @@ pub(super) struct Placement {
     pub present_runc: Option<PathBuf>,
     /// The place of a new runc.
     pub runc: PathBuf,
-    /// The units and drop-ins that make the service start the new program.
+    /// The units and drop-ins that make the service start the new program, with enough open files for Pods.
     pub units: Vec<WantedFile>,
 }
 
@@ -38,13 +39,15 @@ impl Placement {
         let found =
             |name: &str| search.split(':').map(|it| Path::new(it).join(name)).find(|it| host.exists(it));
         let present_runc = found("runc");
-        let (directory, units) = if is_free(program)? {
+        let (directory, mut units) = if is_free(program)? {
             (program.parent().unwrap_or(program).to_owned(), Vec::new())
         } else {
             let directory =
                 Path::new(if host.is_read_only(Path::new("/usr/local"))? { APART } else { LOCAL_PROGRAMS });
             (directory.to_owned(), units(host, service, program, directory)?)
         };
+        let limit = open_files::missing_drop_in(host, Some(service))?;
+        units.extend(limit.map(|(path, content)| (path, Some(KeptFile::new(0o644, content)))));
         let runc = match &present_runc {
             Some(path) if is_free(path)? => path.clone(),
             _ => directory.join("runc"),
@@ -54,7 +57,7 @@ impl Placement {
 }
 
 /// Copies of the unit, and of each drop-in that names the program, which start containerd from `directory`. All other
-/// settings stay, also if the package changes or is removed.
+/// settings stay, also if the package changes.
 fn units(
     host: &dyn Observe,
     service: &Service,
@@ -148,5 +151,24 @@ mod tests {
         assert_eq!(units, expected.map(|(path, text)| (path.to_owned(), text.to_owned())));
         let unpacked = placed("/usr/local/bin/containerd", "/usr/local/sbin/runc");
         assert_eq!(unpacked, (LOCAL_PROGRAMS.into(), "/usr/local/sbin/runc".into(), Vec::new()));
+    }
+
+    #[test]
+    fn a_unit_without_a_limit_of_open_files_gets_one_and_other_drop_ins_are_left_alone() {
+        let mut host = FakeHost::ready();
+        let (unit, drop_in) =
+            ("/lib/systemd/system/containerd.service", "/etc/systemd/system/containerd.service.d/a.conf");
+        host.file(unit, "[Service]\nExecStart=/usr/bin/containerd\n")
+            .file(drop_in, "[Service]\nEnvironment=A=b\n");
+        let service = Service {
+            unit: unit.into(),
+            drop_ins: vec![drop_in.into()],
+            open_files: Some(1024),
+            ..Service::default()
+        };
+        let placement = Placement::choose(&host, &service, Path::new("/usr/bin/containerd")).unwrap();
+        let paths: Vec<_> =
+            placement.units.iter().map(|(path, _)| path.strip_prefix(unit::DIRECTORY).unwrap()).collect();
+        assert_eq!(paths, ["containerd.service", "containerd.service.d/00-open-files.conf"].map(Path::new));
     }
 }

@@ -3,11 +3,14 @@
 
 use std::path::{Path, PathBuf};
 
+use host::action::Action;
+use host::diagnostic::one_line;
 use host::{HostError, KeepTop};
-use kubeadm::Context;
 use kubeadm::actions::bundled::doing;
 use kubeadm::actions::host::kept_file::KeptFile;
+use kubeadm::actions::host::selinux;
 use kubeadm::notes::{Note, NoteFile};
+use kubeadm::{Context, Event};
 use serde::{Deserialize, Serialize};
 
 use super::RuntimeError;
@@ -57,6 +60,12 @@ pub(super) struct SwitchedFile {
     pub path: PathBuf,
     former_mode: Option<u32>,
     new_mode: Option<u32>,
+}
+
+impl SwitchedFile {
+    fn mode(&self, side: Side) -> Option<u32> {
+        if side == Side::New { self.new_mode } else { self.former_mode }
+    }
 }
 
 impl Slot {
@@ -128,10 +137,7 @@ impl Switch {
     /// The files of a side, from the copies in a slot.
     pub fn files(&self, context: Context<'_>, slot: Slot, side: Side) -> Result<Vec<WantedFile>, HostError> {
         let load = |(index, file): (usize, &SwitchedFile)| {
-            let (copy, mode) = (
-                slot.copy(context, side, index),
-                if side == Side::New { file.new_mode } else { file.former_mode },
-            );
+            let (copy, mode) = (slot.copy(context, side, index), file.mode(side));
             let missing = || HostError::file("read", &copy, std::io::ErrorKind::NotFound);
             let kept = mode.map(|_| KeptFile::load(context.host, &copy)?.ok_or_else(missing)).transpose()?;
             Ok((file.path.clone(), kept))
@@ -163,7 +169,21 @@ impl Switch {
                 None => drop(context.host.remove_file(&path)?),
             }
         }
+        // An interrupted run may have written a program without its label. containerd also starts without one.
+        let programs = self.programs(side);
+        if selinux::can_relabel(context.host)?
+            && !programs.is_empty()
+            && let Err(error) = context.host.act(Action::Relabel(&programs))
+        {
+            context.tell(Event::warning(one_line(&error)));
+        }
         Ok(())
+    }
+
+    /// The executable files of a side.
+    fn programs(&self, side: Side) -> Vec<PathBuf> {
+        let is_program = |file: &&SwitchedFile| file.mode(side).is_some_and(|mode| mode & 0o111 != 0);
+        self.files.iter().filter(is_program).map(|file| file.path.clone()).collect()
     }
 
     /// Ends the pending change. An upgrade that has succeeded becomes the way back.
@@ -210,6 +230,8 @@ mod tests {
             let (before, files) = (contents(), Switch::stage(context, &wanted).unwrap());
             let switch = Switch { files, ..serde_json::from_slice(&stored("runtime/switch.json")).unwrap() };
             assert_eq!((switch.files.len(), contents()), (2, before.clone()));
+            assert_eq!(switch.programs(Side::New), ["/bin/replaced", "/bin/added"].map(PathBuf::from));
+            assert!(!switch.programs(Side::Former).contains(&"/bin/added".into()));
             switch.install(context, Side::New).unwrap();
             assert!(contents().iter().all(|content| content.as_deref() == Some(b"new")));
             switch.install(context, Side::Former).unwrap();

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use toml_edit::{DocumentMut, Item, TableLike, value};
 
 use super::files::File;
-use super::{IMAGES, OLD_PLUGIN, REGISTRIES, Unfit, inner, parse, plugin, version};
+use super::{IMAGES, OLD_PLUGIN, REGISTRIES, Unfit, inner, parse_for_edit, plugin, version};
 
 const DIRECTORY: &str = "config_path";
 
 /// Sets `config_path`, unless the configuration has one already or has inline registry settings.
 pub(super) fn with_directory(config: &str) -> Result<String, Unfit> {
-    let mut document = parse(config)?;
+    let mut document = parse_for_edit(config)?;
     let images = match plugin(&document)? {
         OLD_PLUGIN => OLD_PLUGIN,
         _ => IMAGES,
@@ -70,14 +70,55 @@ fn own(document: &DocumentMut) -> Option<String> {
         .find_map(|(part, registry)| Some(format!("plugins.\"{part}\".registry.{}", setting(registry)?)))
 }
 
-fn setting(registry: &dyn TableLike) -> Option<&'static str> {
+fn setting(registry: &dyn TableLike) -> Option<String> {
     let table =
         |name: &str| registry.get(name).and_then(Item::as_table_like).filter(|table| !table.is_empty());
     if table("mirrors").is_some() {
-        return Some("mirrors");
+        return Some("mirrors".into());
     }
-    let has_tls = |(_, host): (&str, &Item)| host.get("tls").is_some();
-    table("configs")?.iter().any(has_tls).then_some("configs")
+    let (name, _) = table("configs")?.iter().find(|(_, host)| host.get("tls").is_some())?;
+    Some(format!("configs.{name:?}.tls"))
+}
+
+/// How to replace the sections `tls` of containerd 1, given its merged table `registry`; `None` if it has no such section.
+pub(super) fn advice_on_tls(registry: &Item) -> Option<String> {
+    let file = |(name, host): (&str, &Item)| {
+        let lines: Vec<String> = [format!("[host.\"https://{name}\"]")]
+            .into_iter()
+            .chain(host_settings(host.get("tls")?))
+            .collect();
+        Some(format!("create {REGISTRIES}/{name}/hosts.toml with the lines `{}`", lines.join("` and `")))
+    };
+    let mut steps: Vec<String> = registry.get("configs")?.as_table_like()?.iter().filter_map(file).collect();
+    if steps.is_empty() {
+        return None;
+    }
+    // containerd 1 accepts neither `tls` nor `mirrors` beside a directory.
+    if registry.get("mirrors").and_then(Item::as_table_like).is_some_and(|it| !it.is_empty()) {
+        steps.push(
+            "move each mirror from `mirrors` into the hosts.toml of its registry, as a section `[host.\"URL\"]` with the mirror's own `ca`"
+                .into(),
+        );
+    }
+    Some(format!(
+        "{}; in containerd's configuration, remove the sections tls, and set `{DIRECTORY} = \"{REGISTRIES}\"` in \
+         `[plugins.\"{OLD_PLUGIN}\".registry]`; then restart it: systemctl restart containerd",
+        steps.join("; ")
+    ))
+}
+
+/// The lines of a `hosts.toml` that mean the same as a section `tls`.
+fn host_settings(tls: &Item) -> impl Iterator<Item = String> {
+    let path = |key| tls.get(key).and_then(Item::as_str).filter(|path| !path.is_empty());
+    let client = path("cert_file").zip(path("key_file"));
+    let is_unverified = tls.get("insecure_skip_verify").and_then(Item::as_bool) == Some(true);
+    [
+        path("ca_file").map(|file| format!("ca = {file:?}")),
+        client.map(|(certificate, key)| format!("client = [[{certificate:?}, {key:?}]]")),
+        is_unverified.then(|| "skip_verify = true".into()),
+    ]
+    .into_iter()
+    .flatten()
 }
 
 #[cfg(test)]
@@ -131,7 +172,7 @@ mod tests {
         check("config_path = '/etc/docker/certs.d:/etc/containerd/certs.d'", Ok(REGISTRIES));
         let place = "plugins.\"io.containerd.grpc.v1.cri\".registry";
         check("mirrors = {'docker.io' = {endpoint = ['https://a']}}", Err(&format!("{place}.mirrors")));
-        check("configs = {a = {tls = {ca_file = '/a'}}}", Err(&format!("{place}.configs")));
+        check("configs = {a = {tls = {ca_file = '/a'}}}", Err(&format!("{place}.configs.\"a\".tls")));
         check("configs = {a = {auth = {username = 'a'}}}", Ok(REGISTRIES));
         check("config_path = '/a'\nmirrors = {a = {}}", Err(&format!("{place}.mirrors")));
         assert_eq!(read(&FakeHost::ready(), "").unwrap().to_str(), Some(REGISTRIES));
@@ -141,5 +182,20 @@ mod tests {
         assert_eq!(with(&format!("{TABLE}config_path = '/b'\n")).unwrap().to_str(), Some("/b"));
         let refused = with(&format!("{TABLE}mirrors = {{a = {{}}}}\n")).unwrap_err().to_string();
         assert!(refused.starts_with(&format!("{place}.mirrors in /a.toml tells of registries")), "{refused}");
+    }
+
+    #[test]
+    fn each_section_tls_becomes_a_file() {
+        let advice = |registry: &str| advice_on_tls(super::super::parse(registry).unwrap().as_item());
+        assert_eq!(advice("configs.a.auth.password = 'secret'"), None);
+        let registries = "configs.a.auth.password = 'secret'\nconfigs.a.tls = {ca_file = '/ca', key_file = ''}\n\
+                          configs.'b:5000'.tls = {cert_file = '/c', key_file = '/k', insecure_skip_verify = true}\n";
+        let expected = "create /etc/containerd/certs.d/a/hosts.toml with the lines `[host.\"https://a\"]` and `ca = \"/ca\"`; \
+             create /etc/containerd/certs.d/b:5000/hosts.toml with the lines `[host.\"https://b:5000\"]` and \
+             `client = [[\"/c\", \"/k\"]]` and `skip_verify = true`; in containerd's configuration, remove";
+        let found = advice(&format!("{registries}mirrors = {{}}")).unwrap();
+        assert!(found.starts_with(expected) && !found.contains("secret"), "{found}");
+        let found = advice(&format!("{registries}mirrors.c.endpoint = ['https://me:secret@a']")).unwrap();
+        assert!(found.contains("move each mirror") && !found.contains("secret"), "{found}");
     }
 }

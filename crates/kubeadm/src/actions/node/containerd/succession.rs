@@ -9,12 +9,14 @@ use host::{HostError, Observe};
 use toml_edit::{DocumentMut, Item};
 
 use super::effect::{OLD_SHIMS, fault};
-use super::{DEFAULT, IMAGES, OLD_PLUGIN, SETTING, Unfit, parse, plugin};
+use super::{DEFAULT, IMAGES, OLD_PLUGIN, SETTING, Unfit, parse, plugin, registries, version};
 
 const REGISTRY_DIRECTORY: &str = "the directory of registries";
 const DEFAULT_REGISTRY_DIRECTORY: &str = "/etc/containerd/certs.d:/etc/docker/certs.d";
 const MIRRORS: &str = "the mirrors of ";
 const SNAPSHOTTER: &str = "the snapshotter";
+/// A part of the name of each program that NVIDIA's container toolkit registers as a runtime.
+const NVIDIA_RUNTIME: &str = "nvidia-container-runtime";
 
 /// What the next containerd will use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +25,8 @@ pub struct NextSettings {
     pub sandbox_image: Option<String>,
     /// The cgroup driver of the default runtime.
     pub driver: CgroupDriver,
+    /// What can go wrong after the change, although the present configuration works.
+    pub warning: Option<String>,
 }
 
 /// Lets both programs read the configuration. The inner error says what would not work as before with `next`.
@@ -56,6 +60,11 @@ fn compare_settings(before: &DocumentMut, after: &DocumentMut) -> Result<NextSet
     if let Some((reason, help)) = fault(after, false) {
         return refuse(reason, &help);
     }
+    let advice_on_tls = had.images(&["registry"]).and_then(registries::advice_on_tls);
+    if let Some(help) = advice_on_tls.filter(|_| has.is_split && !had.is_split) {
+        let reason = "containerd 2 ignores the sections tls of the configuration, so it could not pull from their registries";
+        return refuse(reason.into(), &help);
+    }
     // containerd 2 has a default where containerd 1 has none.
     let is_default = |name: &str, value: &str| {
         !has.is_split && name == REGISTRY_DIRECTORY && value == DEFAULT_REGISTRY_DIRECTORY
@@ -64,8 +73,12 @@ fn compare_settings(before: &DocumentMut, after: &DocumentMut) -> Result<NextSet
         |(name, value): &(&String, &String)| next.get(*name) != Some(value) && !is_default(name, value);
     if let Some((name, value)) = kept.iter().find(is_lost) {
         let other = next.get(name).map_or("not be set".into(), |other| format!("be {other}"));
-        let help = "write this setting into the configuration in a form that both releases read; containerd 1 reads only `version = 2`";
-        return refuse(format!("{name} would {other} instead of {value}"), help);
+        let mut help =
+            "write this setting into the configuration in a form that both releases read".to_owned();
+        if !had.is_split || !has.is_split {
+            help += "; containerd 1 reads only `version = 2`";
+        }
+        return refuse(format!("{name} would {other} instead of {value}"), &help);
     }
     if next.contains_key(REGISTRY_DIRECTORY) && next.keys().any(|name| name.starts_with(MIRRORS)) {
         let help =
@@ -85,7 +98,17 @@ fn compare_settings(before: &DocumentMut, after: &DocumentMut) -> Result<NextSet
             .or(has.images(&["sandbox_image"]))
             .and_then(text),
         driver: if has_systemd == Some(true) { CgroupDriver::Systemd } else { CgroupDriver::Cgroupfs },
+        warning: (version(after) > version(before) && kept.values().any(|it| it.contains(NVIDIA_RUNTIME)))
+            .then(|| warning_of_gpu_operator(version(after))),
     })
+}
+
+/// The operator's toolkit writes an imported file in the format that `containerd config dump` prints.
+fn warning_of_gpu_operator(format: i64) -> String {
+    format!(
+        "if NVIDIA's GPU operator manages this node, it will write settings of version {format}, with which the present containerd \
+         does not start after a rollback; to prevent that, first set RUNTIME_CONFIG_SOURCE=file in toolkit.env of the operator's chart"
+    )
 }
 
 /// The merged settings that `containerd config dump` prints.
@@ -114,6 +137,13 @@ impl<'a> Settings<'a> {
         path.iter().try_fold(self.document.get("plugins")?.get(plugin)?, |item, name| item.get(name))
     }
 
+    /// Without mirrors, containerd 2 has a default. 2.2.0 and 2.2.1 print it, and later releases apply it only when they start.
+    fn registry_directory(&self) -> Option<String> {
+        let has_default = self.is_split && entries(self.images(&["registry", "mirrors"])).next().is_none();
+        let named = self.images(&["registry", "config_path"]).and_then(text);
+        named.or_else(|| has_default.then(|| DEFAULT_REGISTRY_DIRECTORY.into()))
+    }
+
     /// The settings that Pods and pulls depend on, by a name for messages. Credentials and mirrors are only counted, because
     /// they can contain passwords.
     fn summary(&self) -> BTreeMap<String, String> {
@@ -132,7 +162,7 @@ impl<'a> Settings<'a> {
                 plugins.or_else(|| first_directory(self.runtime(&["cni", "bin_dirs"])?)),
             ),
             ("the directory of CNI settings".into(), self.runtime(&["cni", "conf_dir"]).and_then(text)),
-            (REGISTRY_DIRECTORY.into(), self.images(&["registry", "config_path"]).and_then(text)),
+            (REGISTRY_DIRECTORY.into(), self.registry_directory()),
         ];
         for (name, runtime) in entries(self.runtime(&["containerd", "runtimes"])) {
             let option = |key| runtime.get("options")?.get(key);
@@ -184,8 +214,11 @@ mod tests {
         let compared = |from: &str, to: &str| {
             compare_settings(&parse(BEFORE).unwrap(), &parse(&AFTER.replace(from, to)).unwrap())
         };
-        let expected =
-            NextSettings { sandbox_image: Some("pause:3.10".into()), driver: CgroupDriver::Systemd };
+        let expected = NextSettings {
+            sandbox_image: Some("pause:3.10".into()),
+            driver: CgroupDriver::Systemd,
+            warning: None,
+        };
         assert_eq!(compared("?", ""), Ok(expected));
         for (from, to, expected) in [
             (
@@ -214,5 +247,53 @@ mod tests {
             let refused = compared(from, to).unwrap_err().to_string();
             assert!(refused.contains(expected) && !refused.contains("secret"), "{refused}");
         }
+    }
+
+    /// Compares two releases without mirrors, each given by the version of its dump and by its table `registry`.
+    fn compared(sides: [(u8, &str); 2], program: &str) -> Result<NextSettings, Unfit> {
+        let [before, after] = sides.map(|(version, registry)| {
+            let mirrors = "registry.mirrors.'docker.io'.endpoint = ['https://me:secret@m']";
+            let dump = if version == 2 { BEFORE } else { AFTER };
+            let dump = dump.replace("version = 3", &format!("version = {version}")).replace("/gpu", program);
+            parse(&dump.replace(mirrors, &format!("registry = {{ {registry} }}"))).unwrap()
+        });
+        compare_settings(&before, &after)
+    }
+
+    #[test]
+    fn the_default_directory_of_registries_is_the_same_whether_a_release_prints_it_or_not() {
+        let (empty, printed) =
+            ("config_path = ''", "config_path = '/etc/containerd/certs.d:/etc/docker/certs.d'");
+        for [one, other] in [[(3, printed), (4, empty)], [(2, empty), (3, printed)], [(2, empty), (4, empty)]]
+        {
+            assert!(
+                compared([one, other], "/gpu").is_ok() && compared([other, one], "/gpu").is_ok(),
+                "{one:?}"
+            );
+        }
+        let Err(Unfit::Effect { reason, help }) = compared([(3, "config_path = '/d'"), (4, empty)], "/gpu")
+        else {
+            panic!("another directory has passed")
+        };
+        assert!(reason.ends_with("instead of /d") && !help.contains("version = 2"), "{reason}: {help}");
+    }
+
+    #[test]
+    fn the_ca_of_a_registry_has_to_move_before_containerd_2() {
+        let (with_ca, moved) = ("configs.a.tls.ca_file = '/ca'", "config_path = '/etc/containerd/certs.d'");
+        let Err(Unfit::Effect { help, .. }) = compared([(2, with_ca), (4, "configs.a = {}")], "/gpu") else {
+            panic!("the CA would be lost")
+        };
+        assert!(help.starts_with("create /etc/containerd/certs.d/a/hosts.toml"), "{help}");
+        assert!(compared([(2, moved), (4, moved)], "/gpu").is_ok());
+        assert!(compared([(2, with_ca), (2, with_ca)], "/gpu").is_ok());
+    }
+
+    #[test]
+    fn nvidia_s_runtime_brings_a_warning_if_the_format_becomes_newer() {
+        let program = "/usr/local/nvidia/toolkit/nvidia-container-runtime";
+        let warning = |from, to| compared([(from, ""), (to, "")], program).unwrap().warning;
+        assert!(warning(2, 4).unwrap().contains("RUNTIME_CONFIG_SOURCE=file") && warning(3, 4).is_some());
+        assert_eq!((warning(4, 4), warning(4, 2)), (None, None));
     }
 }
