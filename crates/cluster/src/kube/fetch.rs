@@ -3,7 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use http::{HeaderMap, HeaderName, Request, Response, StatusCode, Uri, header};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, Uri, header};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use kube::client::Body;
 use thiserror::Error;
@@ -16,6 +16,8 @@ use crate::tls::{Distrust, distrust};
 /// More than any release label or kubeconfig needs.
 const SIZE_LIMIT: usize = 1 << 20;
 const REDIRECT_LIMIT: usize = 10;
+/// Some mirrors and filters reject a request that names no program.
+const USER_AGENT: &str = concat!("kubewright/", env!("CARGO_PKG_VERSION"));
 
 /// A failed fetch, in Go's wording.
 #[derive(Debug, Error)]
@@ -201,6 +203,7 @@ impl WebServer {
         let mut config = kube::Config::new(root);
         // The caller decides about retries.
         config.default_retry = false;
+        config.headers.push((header::USER_AGENT, HeaderValue::from_static(USER_AGENT)));
         let needs_authorities = encrypts || proxy.as_ref().is_some_and(|it| it.scheme_str() == Some("https"));
         config.proxy_url = proxy;
         config.root_cert = if needs_authorities { authorities } else { Some(Vec::new()) };
@@ -288,6 +291,7 @@ mod tests {
         let head = asked.join().unwrap();
         assert_eq!(head[0], "GET http://store.example:9000/b HTTP/1.1");
         assert!(head.iter().any(|line| line.starts_with("proxy-authorization: Basic ")));
+        assert!(head.iter().any(|line| line.starts_with("user-agent: kubewright/")));
     }
 
     #[test]
