@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use bundle::Verified;
+use cluster::api::http_proxy::HttpProxy;
 use host::Observe;
 use kubeadm::actions::bundled::{Pin, read_program, verify};
 use kubeadm::observed::containerd::{NAME, version_in};
@@ -26,6 +27,8 @@ pub enum WantedBundle<'a> {
         architecture: &'static str,
         /// The version of containerd, if the file names one.
         containerd: Option<ContainerdVersion>,
+        /// The HTTP proxy of the file.
+        proxy: Option<&'a HttpProxy>,
     },
     /// Only the container runtime.
     Runtime {
@@ -33,6 +36,8 @@ pub enum WantedBundle<'a> {
         version: ContainerdVersion,
         /// The hosts' architecture, by its Kubernetes name.
         architecture: &'static str,
+        /// The HTTP proxy of the file.
+        proxy: Option<&'a HttpProxy>,
     },
 }
 
@@ -90,17 +95,23 @@ pub fn download_missing<E: From<FleetError>>(
     download: impl Fn(WantedBundle<'_>) -> Result<(PathBuf, Pin), E>,
 ) -> Result<Supplies, E> {
     let ((for_kubernetes, for_runtime), mut supplies) = (processors(seen, plan), named);
+    let proxy_of_file = file.proxy_for_downloads();
+    let proxy = proxy_of_file.as_ref();
     let open =
         |(path, pin): (PathBuf, Pin)| supply(&path, verify(host, &path, &pin).map_err(FleetError::Bundle)?);
     for architecture in for_kubernetes.into_iter().filter(|_| file.bundle.0.is_empty()) {
-        let wanted =
-            |version| WantedBundle::Kubernetes { version, architecture, containerd: file.containerd() };
+        let wanted = |version| WantedBundle::Kubernetes {
+            version,
+            architecture,
+            containerd: file.containerd(),
+            proxy,
+        };
         supplies.kubernetes.insert(architecture, open(download(wanted(&file.kubernetes_version))?)?);
         plan.then.iter().try_for_each(|version| download(wanted(version)).map(drop))?;
     }
     for architecture in for_runtime {
         if let Some(version) = file.containerd().filter(|_| !supplies.runtime.contains_key(architecture)) {
-            let downloaded = download(WantedBundle::Runtime { version, architecture })?;
+            let downloaded = download(WantedBundle::Runtime { version, architecture, proxy })?;
             supplies.runtime.insert(architecture, open(downloaded)?);
         }
     }

@@ -1,11 +1,11 @@
-//! Carries out the steps for `files`, `registries`, `hardened`, `backup` and `encryption`.
+//! Carries out the steps for `files`, `httpProxy`, `registries`, `hardened`, `backup` and `encryption`.
 
 use std::collections::BTreeMap;
 
 use lifecycle::backup::{Ownership, Settings};
 use lifecycle::sandbox::Verdict;
 use lifecycle::settings::features::requests::{
-    HardenHost, PlaceApiServerFiles, PlaceBackupFiles, SetRegistries, TryApiServerFiles,
+    HardenHost, PlaceApiServerFiles, PlaceBackupFiles, SetHttpProxy, SetRegistries, TryApiServerFiles,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -43,6 +43,9 @@ impl Fleet<'_> {
     pub(crate) fn set_feature(&self, site: Site<'_>, action: Action) -> Result<(), FleetError> {
         let (wanted, node) = (self.file.features(site.host), site.connection);
         match (action, wanted.registries, wanted.files, &self.file.encryption) {
+            (Action::SetHttpProxy, ..) => {
+                wanted.http_proxy.map_or(Ok(()), |proxy| node.query(&SetHttpProxy(proxy)))
+            }
             (Action::SetRegistries, Some(files), ..) => node.query(&SetRegistries(files)),
             (Action::PlaceFiles, _, Some(files), _) => node.query(&PlaceApiServerFiles(files)),
             (Action::Harden, ..) => node.query(&HardenHost),

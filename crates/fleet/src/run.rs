@@ -111,6 +111,7 @@ impl Fleet<'_> {
         };
         run.check_earlier_changes();
         run.begin();
+        run.cautiously(Action::SetHttpProxy);
         run.each(Action::Prepare, PARALLEL_STEPS);
         run.each(Action::InstallPackages, PARALLEL_STEPS);
         run.each(Action::InstallRuntime, PARALLEL_STEPS);

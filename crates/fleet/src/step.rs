@@ -62,6 +62,8 @@ impl fmt::Display for Step {
 pub enum Action {
     /// Gives the node its address from the file, and lets it follow the others that move. No other step is planned with it.
     Readdress,
+    /// Gives the host the HTTP proxy of the file. Installations and upgrades may need it.
+    SetHttpProxy,
     /// Installs programs and images from the bundle.
     Prepare,
     /// Installs Kubernetes and containerd from packages.
@@ -198,14 +200,19 @@ impl Action {
 
     /// Whether a failure on any host must keep the change away from all others.
     pub(crate) fn is_trial(self) -> bool {
-        matches!(self, Self::DownloadUpgrade | Self::CheckRuntime | Self::UpgradeRuntime)
+        matches!(self, Self::SetHttpProxy | Self::DownloadUpgrade | Self::CheckRuntime | Self::UpgradeRuntime)
     }
 
-    /// Whether the action is for `registries`, `files`, `hardened`, `encryption` or `backup`.
+    /// Whether the action is for `httpProxy`, `registries`, `files`, `hardened`, `encryption` or `backup`.
     pub fn is_of_feature(self) -> bool {
         matches!(
             self,
-            Self::SetRegistries | Self::PlaceFiles | Self::Harden | Self::Encrypt | Self::ScheduleBackups
+            Self::SetHttpProxy
+                | Self::SetRegistries
+                | Self::PlaceFiles
+                | Self::Harden
+                | Self::Encrypt
+                | Self::ScheduleBackups
         )
     }
 
@@ -218,6 +225,7 @@ impl Action {
     pub fn name(self) -> &'static str {
         match self {
             Self::Readdress => "readdress",
+            Self::SetHttpProxy => "set-http-proxy",
             Self::Prepare => "prepare",
             Self::InstallPackages => "install-packages",
             Self::InstallRuntime => "install-runtime",
@@ -277,6 +285,7 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Readdress => "use the new addresses",
+            Self::SetHttpProxy => "set the HTTP proxy",
             Self::Prepare => "install Kubernetes from the bundle",
             Self::LoadImages => "load the images of the next version",
             Self::InstallPackages => "install Kubernetes from packages",

@@ -39,12 +39,16 @@ pub enum Action<'a> {
     AddToRunlevel(&'a str),
     /// Makes systemd reload all unit files.
     ReloadUnits,
+    /// Makes systemd execute its program again, with its state. No service stops.
+    ReexecuteSystemd,
     /// Starts a systemd service of the type `oneshot`, and waits for its end.
     RunOnce(&'a str),
     /// Waits until the journal has stored all lines that it has received.
     SyncJournal,
     /// Runs a package manager.
     Packages(PackageManager, PackageAction<'a>),
+    /// Like [`Self::Packages`], with the variables of an HTTP proxy that this process does not have.
+    PackagesThroughProxy(PackageManager, PackageAction<'a>, &'a [(String, Secret<String>)]),
     /// Sets SELinux to enforcing (`true`) or permissive (`false`) until the next boot.
     Enforce(bool),
     /// Gives files the labels that the SELinux policy defines for their paths.
@@ -184,12 +188,18 @@ impl Action<'_> {
             }
             Self::AddToRunlevel(service) => Invocation::new("rc-update", &["add", service, "default"]),
             Self::ReloadUnits => Invocation::new("systemctl", &["daemon-reload"]),
+            Self::ReexecuteSystemd => Invocation::new("systemctl", &["daemon-reexec"]),
             Self::RunOnce(service) => Invocation::new("systemctl", &["start", service]),
             Self::SyncJournal => Invocation::new("journalctl", &["--sync"]),
             Self::Packages(manager, action) => {
                 // Otherwise needrestart restarts a new kubelet before it is this node's turn.
                 let variables = vec![("NEEDRESTART_SUSPEND".to_owned(), Secret::new("1".to_owned()))];
                 Invocation { inherited: PATCHING, variables, ..manager.invocation(*action) }
+            }
+            Self::PackagesThroughProxy(manager, action, variables) => {
+                let mut invocation = Self::Packages(*manager, *action).invocation();
+                invocation.variables.extend_from_slice(variables);
+                invocation
             }
             Self::Enforce(enforces) => Invocation::new("setenforce", &[if *enforces { "1" } else { "0" }]),
             Self::Relabel(files) => {
@@ -263,7 +273,7 @@ impl Action<'_> {
             // `swapoff` has to read all swapped pages back in.
             Self::ImportImages(..) | Self::SwapOff(_) => 600,
             // Packages have to be downloaded.
-            Self::Packages(..) | Self::Maintain { .. } => 3600,
+            Self::Packages(..) | Self::PackagesThroughProxy(..) | Self::Maintain { .. } => 3600,
             // A large snapshot is copied, and read several times.
             Self::EtcdUtility(..) => 1800,
             // The service may send a large backup over a slow line. Its own steps have timeouts.

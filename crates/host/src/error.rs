@@ -28,6 +28,9 @@ pub enum HostError {
     /// The change would have no effect, or would overwrite what somebody else manages.
     #[error("{reason}")]
     Foreign { reason: String, help: String },
+    /// The host's HTTP proxy is down, or rejects its credentials.
+    #[error("{reason}")]
+    HttpProxy { reason: String, help: String },
     /// A path that must not be a symbolic link is one.
     #[error("{path} is a symbolic link, and following it could change a file elsewhere")]
     Link { path: PathBuf },
@@ -135,6 +138,7 @@ impl Explain for HostError {
             Self::Unreadable { .. } => "host.unreadable",
             Self::Unfinished { code, .. } => code.0,
             Self::Foreign { .. } => "host.foreign",
+            Self::HttpProxy { .. } => "host.http-proxy",
             Self::Link { .. } => "host.link",
             Self::NoProgram { .. } => "host.no-program",
             Self::Run { .. } => "host.run",
@@ -157,7 +161,9 @@ impl Explain for HostError {
                 "repair the file or its file system, or move the file away if it is lost; then run the same command again. To see its state: ls -ld {}",
                 ShellWord::of(path)
             )),
-            Self::Unfinished { help, .. } | Self::Foreign { help, .. } => Some(help.clone()),
+            Self::Unfinished { help, .. } | Self::Foreign { help, .. } | Self::HttpProxy { help, .. } => {
+                Some(help.clone())
+            }
             Self::NoProgram { program, .. } => Some(format!("install the package that contains {program}")),
             Self::UnitProgram { .. } => Some(
                 "install it in a directory that only root can change, such as /usr/bin or /opt/bin, and run the command from there".into(),

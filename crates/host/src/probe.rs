@@ -13,6 +13,8 @@ pub struct Probe<'a> {
     pub target: SocketAddr,
     /// The datagram to send; `None` opens a TCP connection, and closes it again.
     pub datagram: Option<&'a [u8]>,
+    /// What to send over the TCP connection. The reply is then the first line that the server sends in time, or nothing.
+    pub request: Option<&'a [u8]>,
     /// The timeout for the connection or the reply.
     pub timeout: Duration,
 }

@@ -18,6 +18,7 @@ pub mod endpoint;
 pub mod feature_gates;
 pub mod file;
 pub mod go_text;
+pub mod http_proxy;
 pub mod image_reference;
 pub mod internal;
 pub mod ip;

@@ -71,6 +71,8 @@ pub const COUNTERPARTS: &[(&str, &str, Counterpart)] = &[
     (ANY, "repository", Value("packages.repository")),
     (ANY, "repository-key", Value("packages.repositoryKey")),
     (ANY, "registries", Value("registries")),
+    (ANY, "http-proxy", Value("httpProxy.url")),
+    (ANY, "http-proxy-password-file", Value("httpProxy.passwordFile")),
     (ANY, "hardened", Switch("hardened")),
     ("init", "network", Value("network")),
     (ANY, "node-name", Value("hosts[].name")),

@@ -56,7 +56,7 @@ serve! {
     ],
     lifecycle::settings::requests => [ListNodes, MarkNode],
     lifecycle::settings::features::requests => [
-        CompareFeatures, FindFeatures, SetRegistries, HardenHost, TryApiServerFiles, PlaceApiServerFiles,
+        CompareFeatures, FindFeatures, SetHttpProxy, SetRegistries, HardenHost, TryApiServerFiles, PlaceApiServerFiles,
         LinkApiServerFiles, PlaceBackupFiles,
     ],
     lifecycle::settings::own_settings::requests => [

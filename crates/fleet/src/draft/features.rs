@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cluster::api::schema::GoDuration;
+use kubeadm::observed::http_proxy::STORED;
 use lifecycle::encryption::ProviderChoice;
 use lifecycle::settings::features::FoundFeatures;
 use serde_json::json;
@@ -12,7 +13,7 @@ const USUAL_DRILL_INTERVAL: Duration = Duration::from_hours(24);
 
 /// Returns the lines for the file, and notes on what it cannot take over. Secrets stay on the host.
 pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
-    let FoundFeatures { is_hardened, encryption, backups, files, registries } = found;
+    let FoundFeatures { is_hardened, encryption, backups, files, registries, http_proxy } = found;
     let (mut lines, mut notes) = (Vec::new(), Vec::new());
     lines.extend(is_hardened.then(|| "hardened: true".to_owned()));
     lines.extend(encryption.iter().map(encryption_line));
@@ -42,6 +43,13 @@ pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
     }
     if !registries.is_empty() {
         notes.push(format!("containerd has settings for the registries {}, which a new node would lack. Describe them for the field registries", json!(registries)));
+    }
+    if let Some(url) = http_proxy {
+        lines.push(format!("# httpProxy: {{url: {}}}", json!(url)));
+        notes.push(format!(
+            "httpProxy is only a comment, so a new node would lack the proxy. To use it, add passwordFile and noProxy if {STORED} on \
+             the host has a password or your own exemptions"
+        ));
     }
     (lines.iter().flat_map(|line| ["\n", line, "\n"]).collect(), notes)
 }

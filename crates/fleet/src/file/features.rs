@@ -141,7 +141,7 @@ impl ClusterFile {
         faults
     }
 
-    /// Reads the files that `backup`, `registries` and `files` name, and adds to the kubeadm documents what `files` and `hardened` set.
+    /// Reads the files that `backup`, `httpProxy`, `registries` and `files` name, and adds to the kubeadm documents what `files` and `hardened` set.
     /// Also checks the patches and the manifest of the Pod network. Returns warnings.
     pub fn read_features(&mut self, path: &Path, host: &dyn Host) -> Result<Vec<String>, FleetError> {
         let mut faults: Vec<Fault> =
@@ -152,6 +152,7 @@ impl ClusterFile {
             faults.push(Fault { place: Some(path.display().to_string()), message, suggestion: None });
         }
         faults.extend(self.backup.as_mut().and_then(|backup| backup.read(host, path).err()));
+        faults.extend(self.read_http_proxy(host, path).err());
         let key = self.packages.as_mut().and_then(|packages| packages.repository_key.as_mut());
         faults.extend(key.and_then(|key| key.read(host, path).err()));
         let mut checked = Vec::from_iter(self.registries.as_mut().map(|it| it.read(host, path)));
@@ -237,6 +238,7 @@ impl ClusterFile {
             files: is_control_plane.then(|| self.api_server_files()).flatten(),
             registries: self.registries.as_ref().map(|it| it.rendered.clone()),
             backups: self.backup.as_ref().filter(|_| is_control_plane).map(Backup::order),
+            http_proxy: self.http_proxy_setting(),
         }
     }
 }

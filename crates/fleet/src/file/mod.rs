@@ -15,6 +15,7 @@ mod faults;
 mod features;
 mod groups;
 mod host_spec;
+mod http_proxy;
 mod labels;
 mod manifests;
 mod named_file;
@@ -42,6 +43,7 @@ use addons::Addon;
 use described::described;
 use documents::KubeadmDocuments;
 use features::{ApiServerFile, Registries};
+use http_proxy::HttpProxyFields;
 use network::Network;
 use packages::Packages;
 
@@ -159,6 +161,10 @@ described! {
         #[changes(ByField, "If you delete the field, the nodes keep sending backups; `etcd snapshot unschedule` stops them.")]
         #[serde(default)]
         pub backup: Option<Backup>,
+        /// The HTTP proxy through which containerd, the package manager, and the downloads and timers of Kubewright reach the internet.
+        #[changes(ByField, "containerd restarts, and Pods keep running. If you delete the field, the proxy stays on the hosts.")]
+        #[serde(default)]
+        pub http_proxy: Option<HttpProxyFields>,
         /// A file beside this one with mirrors and credentials of image registries, as `node prepare --registries` takes it. The
         /// registries.yaml of k3s and RKE2 is read too.
         #[changes(Rolling, "containerd restarts, and Pods keep running. A registry that you delete stays on the nodes.")]

@@ -1,5 +1,6 @@
-//! Plans for the fields `hardened`, `files`, `registries`, `backup` and `encryption`.
+//! Plans for the fields `hardened`, `files`, `httpProxy`, `registries`, `backup` and `encryption`.
 
+use lifecycle::machine::prepare::http_proxy::RuntimeExemption;
 use lifecycle::settings::features::FeatureChanges;
 use lifecycle::settings::own_settings::Altered;
 
@@ -13,6 +14,7 @@ impl Consequences {
     pub(super) fn of_newcomer(file: &ClusterFile, host: &HostSpec) -> Self {
         let wanted = file.features(host);
         let actions = [
+            (wanted.http_proxy.is_some(), Action::SetHttpProxy),
             (wanted.registries.is_some(), Action::SetRegistries),
             (wanted.files.is_some(), Action::PlaceFiles),
             (wanted.backups.is_some(), Action::ScheduleBackups),
@@ -27,6 +29,10 @@ impl Consequences {
     /// For a node.
     pub(super) fn of_features(host: &HostSpec, changes: &FeatureChanges) -> Self {
         let mut this = Self::default();
+        this.step(host, Action::SetHttpProxy, Kind::File, &changes.http_proxy);
+        if let Some((reason, help)) = changes.http_proxy_exemption.map(RuntimeExemption::explanation) {
+            this.note(Some(host), "httpProxy", format!("is not used for images here: {reason}"), help);
+        }
         this.step(host, Action::SetRegistries, Kind::File, &changes.registries);
         this.step(host, Action::PlaceFiles, Kind::File, &changes.files);
         this.steps.extend(changes.needs_hardening.then(|| Step::new(&host.name, Action::Harden)));

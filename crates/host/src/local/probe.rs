@@ -1,6 +1,6 @@
 //! Sends a [`Probe`] from this machine.
 
-use std::io::{self, ErrorKind};
+use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream, UdpSocket};
 use std::thread;
 
@@ -10,7 +10,7 @@ use crate::probe::{Probe, ProbeError, ProbeOrigin};
 /// The largest reply that is read. It is the limit of DNS without extensions.
 const REPLY_LIMIT: usize = 512;
 
-/// Returns the reply to a datagram, or nothing for a connection.
+/// Returns the reply to a datagram or a request, or nothing for a mere connection.
 pub(super) fn send(probe: &Probe<'_>) -> Result<Vec<u8>, ProbeError> {
     let ProbeOrigin::Pod { process, address } = probe.origin else { return send_from_this_thread(probe) };
     // A namespace is entered by one thread, so that thread must end with the probe.
@@ -26,9 +26,7 @@ pub(super) fn send(probe: &Probe<'_>) -> Result<Vec<u8>, ProbeError> {
 }
 
 fn send_from_this_thread(probe: &Probe<'_>) -> Result<Vec<u8>, ProbeError> {
-    let Some(datagram) = probe.datagram else {
-        return TcpStream::connect_timeout(&probe.target, probe.timeout).map(|_| Vec::new()).map_err(failure);
-    };
+    let Some(datagram) = probe.datagram else { return connect(probe) };
     let any: IpAddr =
         if probe.target.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0)).map_err(ProbeError::NotSent)?;
@@ -37,6 +35,20 @@ fn send_from_this_thread(probe: &Probe<'_>) -> Result<Vec<u8>, ProbeError> {
     let mut reply = vec![0; REPLY_LIMIT];
     let length = socket.recv(&mut reply).map_err(failure)?;
     reply.truncate(length);
+    Ok(reply)
+}
+
+fn connect(probe: &Probe<'_>) -> Result<Vec<u8>, ProbeError> {
+    let mut stream = TcpStream::connect_timeout(&probe.target, probe.timeout).map_err(failure)?;
+    let mut reply = Vec::new();
+    if let Some(request) = probe.request {
+        stream.set_read_timeout(Some(probe.timeout)).map_err(ProbeError::NotSent)?;
+        stream.write_all(request).map_err(failure)?;
+        match BufReader::new(stream.take(REPLY_LIMIT as u64)).read_until(b'\n', &mut reply).map_err(failure) {
+            Ok(_) | Err(ProbeError::TimedOut) => {}
+            Err(error) => return Err(error),
+        }
+    }
     Ok(reply)
 }
 
@@ -55,7 +67,7 @@ mod tests {
     use super::*;
 
     fn probe(target: SocketAddr, datagram: Option<&[u8]>) -> Probe<'_> {
-        Probe { origin: ProbeOrigin::Host, target, datagram, timeout: Duration::from_secs(60) }
+        Probe { origin: ProbeOrigin::Host, target, datagram, request: None, timeout: Duration::from_secs(60) }
     }
 
     #[test]
@@ -74,6 +86,20 @@ mod tests {
         server.connect(target).unwrap();
         let rejected = send(&probe(target, Some(b"ping")));
         assert!(matches!(rejected, Err(ProbeError::Rejected(ErrorKind::ConnectionRefused))));
+    }
+
+    #[test]
+    fn the_reply_to_a_request_is_its_first_line() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let request = Probe { request: Some(b"ping"), ..probe(listener.local_addr().unwrap(), None) };
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                let (mut stream, _) = listener.accept().unwrap();
+                stream.read_exact(&mut [0; 4]).unwrap();
+                stream.write_all(b"one\ntwo\n").unwrap();
+            });
+            assert_eq!(send(&request).unwrap(), b"one\n");
+        });
     }
 
     #[test]

@@ -11,16 +11,18 @@ pub(crate) mod told;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::api::http_proxy::HttpProxy;
 use cluster::api::proxies::ProxyEnvironment;
 use cluster::api::version::KubernetesVersion;
 use cluster::api::{Warning, WarningCode};
 use cluster::kube::{FetchError, fetch_at_most, fetch_text};
 use cluster::release::Release;
-use host::Host;
+use host::{Host, HostError};
 use jiff::Timestamp;
 
 use crate::Event;
 use crate::context::event::Notice;
+use crate::observed::http_proxy::{self, ProxyVariables};
 use difference::Difference;
 use rule::Rule;
 
@@ -116,13 +118,24 @@ impl Context<'_> {
         format!("acting as kubeadm {}: {}", self.release.tag(), self.rule)
     }
 
-    /// The HTTPS proxy for a host, according to the environment.
+    /// The proxy variables for downloads: those of the environment, or else those that this host has stored.
+    pub fn outbound_proxies(&self) -> Result<ProxyVariables, HostError> {
+        http_proxy::with_stored(self.host, &self.environment.proxies)
+    }
+
+    /// The HTTPS proxy for a host. If the stored proxy cannot be read, the host has noted that, and the run names the file.
     pub fn proxy_for(&self, host: &str, port: u16) -> Option<String> {
-        let proxies = ProxyEnvironment::from_variables(&self.environment.proxies);
+        let proxies = ProxyEnvironment::from_variables(&self.outbound_proxies().ok()?);
         proxies.for_https(host, port).map(str::to_owned)
     }
 
-    /// Downloads a text, through the proxy that the environment specifies for its host.
+    /// Fails if downloads go through a proxy that is unreachable, or rejects its credentials. Call it when a download has failed.
+    pub fn require_working_proxy(&self) -> Result<(), HostError> {
+        let proxy = HttpProxy::from_variables(&self.outbound_proxies()?);
+        proxy.map_or(Ok(()), |proxy| http_proxy::require_working(self.host, &proxy))
+    }
+
+    /// Downloads a text, through the proxy for its host.
     pub async fn fetch(&self, url: &str, limit: Duration) -> Result<String, FetchError> {
         fetch_text(url, limit, &|host, port| self.proxy_for(host, port)).await
     }

@@ -18,6 +18,8 @@ pub struct Service {
     pub drop_ins: Vec<PathBuf>,
     /// How much the service is protected from the out-of-memory killer, from 0 down to -1000.
     pub oom_score: Option<i32>,
+    /// The soft limit of open files of the next start.
+    pub open_files: Option<u64>,
     /// The files that the environment comes from, also missing ones.
     pub environment_files: Vec<PathBuf>,
     /// The environment of the next start.
@@ -28,6 +30,10 @@ pub struct Service {
     pub running: Vec<String>,
     /// The program of the main process. The kernel changes this path once the file is replaced.
     pub executable: Option<PathBuf>,
+    /// The directory of the main process in `/proc`.
+    pub process: Option<PathBuf>,
+    /// The variables that the unit sets itself, and not through a file.
+    pub unit_environment: BTreeMap<String, String>,
 }
 
 impl Service {
@@ -43,21 +49,24 @@ impl Service {
         property("LoadState").find(|state| *state == "loaded")?;
         let environment_files: Vec<PathBuf> =
             property("EnvironmentFiles").filter_map(|it| Some(it.rsplit_once(" (")?.0.into())).collect();
-        let mut environment: BTreeMap<String, String> = property("Environment")
+        let unit_environment: BTreeMap<String, String> = property("Environment")
             .filter_map(shlex::split)
             .flatten()
             .filter_map(|it| it.split_once('=').map(|(name, value)| (name.into(), value.into())))
             .collect();
+        let mut environment = unit_environment.clone();
         environment.extend(environment_files.iter().flat_map(|path| variables(&text(path))));
         let command =
             property("ExecStart").flat_map(|it| it.split(" ; ")).find_map(|it| it.strip_prefix("argv[]="));
         let directory = property("MainPID").find(|id| *id != "0").map(|id| Path::new("/proc").join(id));
         let process = directory.as_ref().map(|it| text(&it.join("cmdline")));
         Some(Self {
-            executable: directory.and_then(|it| host.read_link(&it.join("exe")).ok()),
+            executable: directory.as_ref().and_then(|it| host.read_link(&it.join("exe")).ok()),
+            process: directory,
             unit: property("FragmentPath").collect(),
             drop_ins: property("DropInPaths").filter_map(shlex::split).flatten().map(Into::into).collect(),
             oom_score: property("OOMScoreAdjust").find_map(|score| score.parse().ok()),
+            open_files: property("LimitNOFILESoft").find_map(|limit| limit.parse().ok()),
             planned: command
                 .unwrap_or_default()
                 .split_whitespace()
@@ -66,6 +75,7 @@ impl Service {
             running: process.unwrap_or_default().split_terminator('\0').map(str::to_owned).collect(),
             environment_files,
             environment,
+            unit_environment,
         })
     }
 
@@ -108,7 +118,7 @@ pub(crate) fn value<'a>(words: &'a [String], names: &[&str]) -> Option<&'a str> 
 }
 
 /// The assignments in an `EnvironmentFile`: see systemd.exec(5).
-fn variables(text: &str) -> Vec<(String, String)> {
+pub fn variables(text: &str) -> Vec<(String, String)> {
     let text = text.replace("\r\n", "\n").replace("\\\n", "");
     let mut lines = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';']));
     let mut found = Vec::new();

@@ -4,6 +4,7 @@ mod apply;
 mod drains;
 mod drift;
 mod exec;
+mod http_proxy;
 mod init;
 mod kubeconfig;
 mod left_out;
@@ -134,6 +135,7 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
         command.invocation.task,
         Task::Cluster(Cluster::Plan | Cluster::Apply | Cluster::Up | Cluster::Scale)
     ) {
+        http_proxy::warn_of_variable(command, &found);
         // A restore brings the add-ons of its backup, and must not depend on downloads.
         read_manifests(command, path, &mut found)?;
     }
@@ -159,9 +161,13 @@ fn require_backup_files(command: &Command<'_>, file: &ClusterFile) -> Result<(),
 
 /// Reads and downloads what the field `manifests` names.
 fn read_manifests(command: &Command<'_>, path: &Path, file: &mut ClusterFile) -> Result<(), Failure> {
+    let proxy = file.proxy_for_downloads();
     let download = |url: &str| {
-        let fetched = wait(command.context.fetch_at_most(url, MANIFESTS_SIZE_LIMIT, DOWNLOAD_TIMEOUT));
-        fetched.map_err(|failure| failure.diagnostic.one_line())?.map_err(|e| e.to_string())
+        let fetched = http_proxy::download_through(command, proxy.as_ref(), |command| {
+            let fetched = wait(command.context.fetch_at_most(url, MANIFESTS_SIZE_LIMIT, DOWNLOAD_TIMEOUT))?;
+            fetched.map_err(|e| Failure::plain(Code("download.interrupted"), e.to_string(), None))
+        });
+        fetched.map_err(|failure| failure.diagnostic.one_line())
     };
     file.read_manifests(path, command.context.host, &download).map_err(|e| Failure::of(&e))
 }

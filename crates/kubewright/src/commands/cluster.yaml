@@ -97,6 +97,9 @@ hardened: false
 # Encrypted remote backups, for `kubewright cluster restore`. The files stand beside this one; `age-keygen` makes a key.
 # backup: {to: s3://backups/prod, key: backup.key, credentials: s3.env, trust: s3-ca.crt, every: 6h, keep: 28, drillEvery: 24h}
 
+# The HTTP proxy through which the hosts reach the internet. The file with the password stands beside this one.
+# httpProxy: {url: "http://alice@proxy.example.com:3128", passwordFile: proxy-password, noProxy: [.example.com]}
+
 # Mirrors and credentials of image registries: `kubewright node prepare --help` shows such a file.
 # registries: registries.yaml
 

@@ -197,7 +197,7 @@ impl Destination {
     /// Reads the credentials. Opens no connection.
     pub fn open<'a>(&self, context: Context<'a>) -> Result<Target<'a>, BackupError> {
         match self {
-            Self::Named(place) => place.open(context, &context.environment.proxies, false),
+            Self::Named(place) => place.open(context, &context.outbound_proxies()?, false),
             Self::Scheduled(schedule) => {
                 schedule.place().open(context, &passed_on(context, BACKUP_TIMER, &[DRILL_TIMER])?, true)
             }

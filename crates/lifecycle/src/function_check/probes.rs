@@ -127,7 +127,7 @@ impl Prober<'_> {
         target: SocketAddr,
         datagram: Option<&[u8]>,
     ) -> Result<Vec<u8>, FunctionOutcome> {
-        let probe = Probe { origin: self.origin, target, datagram, timeout: PROBE_TIMEOUT };
+        let probe = Probe { origin: self.origin, target, datagram, request: None, timeout: PROBE_TIMEOUT };
         self.host.probe(&probe).map_err(|error| {
             let evidence = match error {
                 ProbeError::NotSent(_) => return NotTried(error.to_string()),

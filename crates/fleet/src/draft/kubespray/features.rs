@@ -27,6 +27,7 @@ const LOGINS: &str = "containerd_registry_auth";
 const ENCRYPTION: &str = "kube_encrypt_secret_data";
 /// These variables are converted if the first control-plane node has them, and then count for all hosts.
 pub const FOR_ALL_HOSTS: [&str; 4] = [ENCRYPTION, AUDIT, MIRRORS, LOGINS];
+const PROXIES: [&str; 3] = ["http_proxy", "https_proxy", "no_proxy"];
 const REGISTRIES_FILE: &str = "registries.yaml";
 
 pub fn convert(variables: &Variables, draft: &mut Draft) {
@@ -38,6 +39,12 @@ pub fn convert(variables: &Variables, draft: &mut Draft) {
     }
     if variables.text("container_manager").as_deref() == Some("containerd") {
         registries(variables, draft);
+    }
+    // The values may have a password, which must not get into the cluster file.
+    for name in PROXIES {
+        if let Some(VariableValue { place, .. }) = variables.own(name).filter(|it| !means(&it.value, "")) {
+            draft.note(place, format!("{name} belongs in the field httpProxy"));
+        }
     }
 }
 

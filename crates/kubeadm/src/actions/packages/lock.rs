@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use host::action::Action;
 use host::packages::{PackageAction, PackageManager};
-use host::{HostError, Observe};
+use host::{HostError, Observe, Secret};
 
 use crate::Context;
 use crate::actions::bundled::doing;
@@ -32,15 +32,21 @@ pub fn wait(context: Context<'_>, manager: PackageManager) -> Result<(), HostErr
     Ok(())
 }
 
-/// Runs the package manager once its locks are free, and returns what it prints. apt does not wait for all of them itself.
+/// Runs the package manager once its locks are free, with the host's proxy, and returns what it prints. apt does not wait for all locks
+/// itself.
 pub fn run(
     context: Context<'_>,
     manager: PackageManager,
     action: PackageAction<'_>,
 ) -> Result<String, HostError> {
+    let secret = |(name, value)| (name, Secret::new(value));
+    let proxies: Vec<_> = context.outbound_proxies()?.into_iter().map(secret).collect();
     let attempt = || {
         wait(context, manager)?;
-        context.host.act_and_read(Action::Packages(manager, action))
+        context.host.act_and_read(match proxies.as_slice() {
+            [] => Action::Packages(manager, action),
+            proxies => Action::PackagesThroughProxy(manager, action, proxies),
+        })
     };
     for _ in 1..ATTEMPTS {
         match attempt() {

@@ -3,15 +3,17 @@
 
 use std::path::Path;
 
-use host::{HostError, Observe, Secret};
+use host::{HostError, Observe};
 
 use super::timer::{Timer, environment_file};
 use super::{Variables, proof};
 use crate::Context;
+use crate::observed::http_proxy::{of_process, with_stored};
 use crate::observed::service::{Service, is_self};
 
 /// The variables for the programs of an installed timer. In its service, or in that of one of its `relatives`, they are those that
-/// systemd has given this process. Elsewhere they are those that the unit and its drop-ins name.
+/// systemd has given this process. Elsewhere they are those that the unit and its drop-ins name. Without a proxy among
+/// them, the stored proxy of the host applies.
 pub fn passed_on(
     context: Context<'_>,
     timer: &str,
@@ -21,14 +23,12 @@ pub fn passed_on(
     let mut units =
         [&timer].into_iter().chain(relatives).flat_map(|name| [(*name).to_owned(), proof::name_of(name)]);
     if units.any(|name| is_self(host, &format!("{name}.service"))) {
-        let own = Secret::new(host.read(Path::new("/proc/self/environ"))?.unwrap_or_default());
-        let own = String::from_utf8_lossy(own.expose());
-        return Ok(wanted(own.split('\0').filter_map(|it| it.split_once('='))));
+        return with_stored(host, &wanted(of_process(host, Path::new("/proc/self"))?));
     }
     // The units of earlier releases store no proxies, so those of the shell have to do.
     let has_stored = host.info(&environment_file(timer))?.is_some();
     let of_shell = context.environment.proxies.iter().filter(|_| !has_stored).cloned();
-    Ok(Variables::from_iter(of_shell).updated(&of_unit(host, timer)).into_pairs())
+    with_stored(host, &Variables::from_iter(of_shell).updated(&of_unit(host, timer)).into_pairs())
 }
 
 impl Timer {
@@ -36,18 +36,20 @@ impl Timer {
     pub fn passed_on(&self, context: Context<'_>) -> Result<Vec<(String, String)>, HostError> {
         let installed = Variables::from_iter(of_unit(context.host, self.name));
         let stored = self.variables(context)?.into_pairs();
-        Ok(installed.updated(&context.environment.proxies).updated(&stored).into_pairs())
+        with_stored(
+            context.host,
+            &installed.updated(&context.environment.proxies).updated(&stored).into_pairs(),
+        )
     }
 }
 
 fn of_unit(host: &dyn Observe, timer: &str) -> Vec<(String, String)> {
-    let environment = Service::observe(host, &format!("{timer}.service")).unwrap_or_default().environment;
-    wanted(environment.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+    wanted(Service::observe(host, &format!("{timer}.service")).unwrap_or_default().environment)
 }
 
-fn wanted<'a>(all: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<(String, String)> {
+fn wanted(all: impl IntoIterator<Item = (String, String)>) -> Vec<(String, String)> {
     let is_wanted = |name: &str| {
         ["HOME", "PATH", "SSH_AUTH_SOCK"].contains(&name) || name.to_lowercase().ends_with("_proxy")
     };
-    all.filter(|(name, _)| is_wanted(name)).map(|(name, value)| (name.into(), value.into())).collect()
+    all.into_iter().filter(|(name, _)| is_wanted(name)).collect()
 }

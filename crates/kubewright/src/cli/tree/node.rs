@@ -123,6 +123,19 @@ const PREPARE: Command = Command::run(
              'url', 'username' and 'password'.",
         ),
         Flag::text(
+            "http-proxy",
+            "",
+            "HTTP proxy to store for containerd, the package manager, and Kubewright's downloads and timers, such as \
+             http://alice@proxy.example.com:3128; none removes it. On a node, the flags of the proxy alone change only the proxy.",
+        ),
+        Flag::text("http-proxy-password-file", "", "With --http-proxy: file with the password of the user in its URL."),
+        Flag::list(
+            "no-proxy",
+            &[],
+            "With --http-proxy: names, domains such as .example.com, and address ranges that are reached directly. Private \
+             addresses always are.",
+        ),
+        Flag::text(
             "route",
             "",
             "Network adapter by which the other nodes are reached, if the default route leads elsewhere: adds a lasting route \
@@ -167,6 +180,9 @@ the firewall. If Windows has to restart, the exit status is 3010: restart it, an
   #     username: nodes
   #     password: PASSWORD
   {program} node prepare --registries registries.yaml
+
+  # Behind an HTTP proxy
+  {program} node prepare --http-proxy http://proxy.example.com:3128 --no-proxy .example.com
 
   # From packages, and only show what would be done
   {program} node prepare --packages --kubernetes-version v1.37 --dry-run"#,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use downloads::pinned::Pins;
 use downloads::{DownloadError, Mirrors, Patience, Source, Store, TransferQueue, Trust};
-use host::Diagnostic;
+use host::{Code, Diagnostic};
 use kubeadm::Context;
 
 use super::speed::Speed;
@@ -73,7 +73,12 @@ impl Downloader<'_> {
         let result =
             wait(work(&Downloader { context, source, trust, requires_signatures, pins, tell: &tell }));
         progress.borrow_mut().advance("");
-        result?
+        result?.or_else(|failure| {
+            if failure.diagnostic.code == Code("download.interrupted") {
+                context.require_working_proxy().map_err(|e| Failure::of(&e))?;
+            }
+            Err(failure)
+        })
     }
 
     /// Opens the cache, and keeps other runs from changing it.

@@ -19,6 +19,7 @@ use kubeadm::Event;
 use kubeadm::actions::bundled::Pin;
 use serde_json::Value;
 
+use super::http_proxy::download_through;
 use super::plan::all_is_well;
 use super::story::Story;
 use super::{Command, Failure, confirm, connect_except, holder, left_out, waits};
@@ -53,11 +54,15 @@ pub(super) fn identity<'a>(command: &Command<'a>, path: &'a Path) -> FileIdentit
 /// Downloads a bundle into the user's cache.
 pub(super) fn download(command: &Command<'_>, wanted: WantedBundle<'_>) -> Result<(PathBuf, Pin), Failure> {
     match wanted {
-        WantedBundle::Kubernetes { version, architecture, containerd } => {
-            fetch(command, Wanted { architecture, containerd, ..Wanted::here(version, &PROGRAMS) })
+        WantedBundle::Kubernetes { version, architecture, containerd, proxy } => {
+            download_through(command, proxy, |command| {
+                fetch(command, Wanted { architecture, containerd, ..Wanted::here(version, &PROGRAMS) })
+            })
         }
-        WantedBundle::Runtime { version, architecture } => {
-            fetch_runtime(command, ContainerdChoice::Exactly(version), architecture)
+        WantedBundle::Runtime { version, architecture, proxy } => {
+            download_through(command, proxy, |command| {
+                fetch_runtime(command, ContainerdChoice::Exactly(version), architecture)
+            })
         }
     }
 }

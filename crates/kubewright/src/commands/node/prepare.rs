@@ -1,9 +1,12 @@
 //! `node prepare`: installs and configures what a machine needs to become a node.
 
+mod http_proxy;
+
 use std::path::PathBuf;
 
+use cluster::api::http_proxy::HttpProxySetting;
 use host::Code;
-use kubeadm::Event;
+use kubeadm::{Context, Event};
 use lifecycle::machine::prepare::{
     Obstacle, Preparation, PrepareOutcome, PrepareRequest, Prepared, Repository, ServiceRoute, Source,
     prepare,
@@ -23,6 +26,15 @@ pub(super) const NOTHING_CHANGED: &str = "\nNothing was changed.\n";
 
 /// Prepares this machine and prints the result.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
+    let Some(setting) = http_proxy::setting(command)? else { return run_with(command, None) };
+    if http_proxy::is_all_that_changes(command)? {
+        return http_proxy::set_alone(command, &setting);
+    }
+    let environment = &http_proxy::environment(command, &setting)?;
+    run_with(&Command { context: Context { environment, ..command.context }, ..*command }, Some(setting))
+}
+
+fn run_with(command: &Command<'_>, http_proxy: Option<HttpProxySetting>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let given = |name: Name<str>| Some(flags.string(name).to_owned()).filter(|value| !value.is_empty());
     // Validate `--bin-dir` first, so that nothing is downloaded for an invalid command line.
@@ -35,6 +47,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         pod_range: given(names::POD_RANGE),
         has_ipv6: flags.bool(names::IPV6),
         registries: given(names::REGISTRIES).map(PathBuf::from),
+        http_proxy,
         permits: flags.string(names::SELINUX) == "permissive",
         has_legacy_iptables: flags.string(names::IPTABLES) == "legacy",
         route: given(names::ROUTE)

@@ -11,13 +11,16 @@ use crate::cli::{Flags, names};
 use crate::commands::{Command, Failure, bundle, wait};
 
 /// The flags that choose a source other than a bundle, or that change something which only Linux has.
-const OF_LINUX: [&str; 17] = [
+const OF_LINUX: [&str; 20] = [
     names::BIN_DIR.text(),
     names::CRICTL.text(),
+    names::HTTP_PROXY.text(),
+    names::HTTP_PROXY_PASSWORD_FILE.text(),
     names::IPTABLES.text(),
     names::IPV6.text(),
     names::KUBERNETES_VERSION.text(),
     names::MIRROR.text(),
+    names::NO_PROXY.text(),
     names::PACKAGES.text(),
     names::PINS.text(),
     names::POD_RANGE.text(),

@@ -11,6 +11,7 @@ mod dns;
 mod etcd;
 pub(super) mod files;
 mod function;
+mod http_proxy;
 mod kubeconfigs;
 mod kubelet;
 mod machine;
@@ -43,6 +44,7 @@ pub(super) const LINUX: &Rules = &[
     machine::RULES,
     pace::RULES,
     runtime::RULES,
+    http_proxy::RULES,
     files::RULES,
     kubelet::RULES,
     addresses::RULES,

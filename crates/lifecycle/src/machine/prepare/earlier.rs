@@ -164,7 +164,9 @@ impl Earlier {
         let act = |action| {
             package_lock::run(context, manager, action).map(drop).map_err(|error| match error {
                 HostError::Locked { .. } => error.into(),
-                _ => PrepareError::Packages(error),
+                _ => context
+                    .require_working_proxy()
+                    .map_or_else(Into::into, |()| PrepareError::Packages(error)),
             })
         };
         act(PackageAction::Refresh)?;

@@ -11,6 +11,7 @@ pub(crate) mod facts;
 mod from_bundle;
 mod from_packages;
 mod fstab;
+pub mod http_proxy;
 mod kept;
 mod needed_packages;
 mod network;
@@ -28,6 +29,7 @@ pub mod windows;
 
 use std::path::{Path, PathBuf};
 
+use cluster::api::http_proxy::HttpProxySetting;
 use cluster::artifacts::layout::{API_SERVER_MANIFEST, ETCD_MANIFEST, KUBELET_KUBECONFIG};
 use host::packages::PackageManager;
 use host::{HostError, Observe};
@@ -41,6 +43,7 @@ use kubeadm::notes::Note;
 use earlier::Earlier;
 use facts::Facts;
 pub use from_packages::{PUBLISHED, Repository};
+use http_proxy::ProxyPlan;
 use kubeadm::situation::{Operation, Permit};
 pub use obstacles::Obstacle;
 use plan::Asked;
@@ -76,6 +79,8 @@ pub struct PrepareRequest {
     pub has_ipv6: bool,
     /// The file with registry mirrors and credentials.
     pub registries: Option<PathBuf>,
+    /// The HTTP proxy to store. Without one, a stored proxy stays.
+    pub http_proxy: Option<HttpProxySetting>,
     /// Make SELinux permissive.
     pub permits: bool,
     /// Switch to legacy iptables.
@@ -163,11 +168,22 @@ async fn carry_out(
         );
         context.tell(Warning::new(message).prefixed(WarningPrefix::Phase("prepare")).into());
     }
+    let proxy_plan = || match &request.http_proxy {
+        Some(setting) => ProxyPlan::observe(context, setting).map(Some),
+        None => ProxyPlan::of_stored(context),
+    };
+    let proxy = proxy_plan()?;
+    match &proxy {
+        Some(proxy) => proxy.check(host)?,
+        None => http_proxy::warn_of_variable(context)?,
+    }
+    let proxy_steps = proxy.as_ref().map_or(&[][..], |proxy| &proxy.steps);
     plan::require_places(host, &steps)?;
     spare_node(host, &steps)?;
     warn_of_replaced_programs(context, &steps);
     if request.dry_run {
-        for sentence in steps.iter().map(Step::sentence).chain(images.iter().map(import_sentence)) {
+        let sentences = proxy_steps.iter().chain(&steps).map(Step::sentence);
+        for sentence in sentences.chain(images.iter().map(import_sentence)) {
             context.tell(Notice::Would(format!("Would {sentence}")).into());
         }
         return Ok(Preparation::DryRun);
@@ -175,11 +191,15 @@ async fn carry_out(
     let _permit = Permit::on_host(context, Operation::NodePrepare)?;
     let mut earlier = earlier.unwrap_or_default();
     let identity = facts.identity.clone();
-    if steps.is_empty() && images.is_empty() {
+    if proxy_steps.is_empty() && steps.is_empty() && images.is_empty() {
+        proxy.iter().for_each(|proxy| proxy.warn(context));
         Note::Preparing.of(context).remove(host)?;
         return Ok(Preparation::NothingToDo);
     }
     effect::try_out(host, &facts, &steps)?;
+    if let Some(proxy) = &proxy {
+        proxy.perform(context, &mut earlier).await?;
+    }
     // Record the original state first, or an interrupted run could not be undone.
     earlier.note(host, context.state_directory, &steps)?;
     // A node has all that it needs, whatever becomes of this run.
@@ -187,9 +207,19 @@ async fn carry_out(
         Note::Preparing.of(context).save_bytes(host, b"")?;
     }
     effect::perform(context, &facts, &steps, &mut earlier).await?;
+    // containerd and the repository of Kubernetes may be new, and their part of the proxy is known only now.
+    if let Some(proxy) = proxy_plan()? {
+        proxy.perform(context, &mut earlier).await?;
+        proxy.warn(context);
+    }
     import_archives(context, &images)?;
     Note::Preparing.of(context).remove(host)?;
     Ok(Preparation::Done(Prepared { version: supply.version().to_owned(), identity }))
+}
+
+/// Whether this machine is a node, or runs an etcd member.
+pub fn is_in_use(host: &dyn Observe) -> Result<bool, HostError> {
+    Ok(sign_of_use(host)?.is_some())
 }
 
 /// Undoes `node prepare`. Returns the paths that were left alone: files of packages, and what is no longer a regular file.

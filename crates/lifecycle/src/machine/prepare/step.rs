@@ -26,6 +26,8 @@ pub(super) enum Step {
         mode: u32,
         content: Content,
     },
+    /// Removes a file that `node prepare` has written.
+    Remove(PathBuf),
     /// Installs packages with their dependencies.
     Install {
         manager: PackageManager,
@@ -95,10 +97,10 @@ impl Step {
         Layout::is_of_runtime(&path.to_string_lossy())
     }
 
-    /// Returns the file that the step writes.
+    /// Returns the file that the step writes or removes.
     pub(super) fn file(&self) -> Option<&Path> {
         match self {
-            Self::Write { path, .. } => Some(path),
+            Self::Write { path, .. } | Self::Remove(path) => Some(path),
             Self::ConfigureRuntime(_) => Some(Path::new(containerd::CONFIG)),
             _ => None,
         }
@@ -108,6 +110,7 @@ impl Step {
     pub fn sentence(&self) -> String {
         match self {
             Self::Write { path, .. } => format!("write {}", path.display()),
+            Self::Remove(path) => format!("remove {}", path.display()),
             Self::Install { names, .. } => format!("install {}", names.join(", ")),
             Self::Hold { names, .. } => {
                 format!("keep {} from being upgraded with the system", names.join(", "))
@@ -132,6 +135,7 @@ impl Step {
         let host = context.host;
         match self {
             Self::Write { path, mode, content } => content.write(host, path, *mode)?,
+            Self::Remove(path) => _ = host.remove_file(path)?,
             Self::Install { manager, names } => earlier.install(context, *manager, names)?,
             Self::Hold { manager, names } => {
                 host.act(Action::Packages(*manager, PackageAction::Hold(names)))?;

@@ -1,21 +1,24 @@
 //! What a cluster file turns on beyond kubeadm's settings, as far as it lies on a node: hardening, files for the API server,
-//! registries and backups. Nothing is recorded: each part is compared with what the node has.
+//! the HTTP proxy, registries and backups. Nothing is recorded: each part is compared with what the node has.
 
 mod backups;
 mod files;
 pub mod requests;
 
+use cluster::api::http_proxy::HttpProxySetting;
 use cluster::artifacts::static_pod::Component;
 use kubeadm::Context;
 use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::node::containerd::REGISTRIES;
 use kubeadm::control_plane::hardened;
+use kubeadm::observed::http_proxy;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::situation::{Feature, Operation, Permit, names};
 use serde::{Deserialize, Serialize};
 
 use crate::backup::{Schedule, Settings};
 use crate::encryption::{self, ProviderChoice};
+use crate::machine::prepare::http_proxy::{ProxyPlan, RuntimeExemption};
 use crate::machine::prepare::registries_only;
 pub use crate::machine::prepare::registries_only::{RegistryFiles, set as set_registries};
 use crate::node::NodeError;
@@ -30,6 +33,9 @@ pub struct Features {
     pub files: Option<ApiServerFiles>,
     pub registries: Option<RegistryFiles>,
     pub backups: Option<BackupOrder>,
+    /// The proxy of the file, with its password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http_proxy: Option<HttpProxySetting>,
 }
 
 /// How a node differs. No value has a secret.
@@ -42,6 +48,12 @@ pub struct FeatureChanges {
     /// The node's runtime does not read the registries.
     pub ignores_registries: bool,
     pub backups: Vec<Altered>,
+    /// The files of the HTTP proxy.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub http_proxy: Vec<Altered>,
+    /// Why the node's runtime does not get the HTTP proxy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub http_proxy_exemption: Option<RuntimeExemption>,
 }
 
 /// What a control-plane node has turned on, for a new cluster file.
@@ -54,6 +66,9 @@ pub struct FoundFeatures {
     pub files: Vec<String>,
     /// The names of the registries that containerd has settings for.
     pub registries: Vec<String>,
+    /// The URL of the stored HTTP proxy, without its password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http_proxy: Option<String>,
 }
 
 /// Compares this node with the file.
@@ -61,7 +76,13 @@ pub fn compare_features(context: Context<'_>, wanted: &Features) -> Result<Featu
     let registries =
         wanted.registries.as_ref().map(|files| registries_only::changes(context, files)).transpose()?;
     let altered = |path: &std::path::PathBuf| file_change(path.display(), context.host.exists(path), true);
+    let proxy = wanted.http_proxy.as_ref().map(|setting| ProxyPlan::observe(context, setting)).transpose()?;
+    let proxy_files = proxy.iter().flat_map(ProxyPlan::changed_files);
     Ok(FeatureChanges {
+        http_proxy: proxy_files
+            .map(|(path, stays)| file_change(path.display(), context.host.exists(path), stays))
+            .collect(),
+        http_proxy_exemption: proxy.as_ref().and_then(|plan| plan.exemption),
         needs_hardening: wanted.is_hardened && !hardened::is_on_host(context.host).map_err(not_hardened)?,
         files: wanted
             .files
@@ -100,6 +121,7 @@ pub fn find_features(context: Context<'_>) -> FoundFeatures {
                 .filter(|it| it.starts_with(names::FILE_VERSIONS)),
         ),
         registries: names_in(Some(REGISTRIES.into())),
+        http_proxy: http_proxy::stored(host).ok().flatten().map(|proxy| proxy.to_string()),
     }
 }
 

@@ -1,5 +1,6 @@
-//! The requests about the fields `files`, `registries`, `hardened` and `backup` of a cluster file.
+//! The requests about the fields `files`, `httpProxy`, `registries`, `hardened` and `backup` of a cluster file.
 
+use cluster::api::http_proxy::HttpProxySetting;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -10,6 +11,7 @@ use super::{
     set_registries,
 };
 use crate::backup;
+use crate::machine::prepare::http_proxy;
 use crate::protocol::{Agent, Refusal, Request};
 use crate::sandbox::Verdict;
 
@@ -38,6 +40,20 @@ impl Request for FindFeatures {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(find_features(agent.context))
+    }
+}
+
+/// Gives the host this HTTP proxy.
+#[derive(Serialize, Deserialize)]
+pub struct SetHttpProxy(pub HttpProxySetting);
+
+impl Request for SetHttpProxy {
+    type Answer = ();
+    const NAME: &str = "httpProxy";
+    const DOING: &str = "setting the HTTP proxy";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(http_proxy::set(agent.context, &self.0, false).await.map(drop)?)
     }
 }
 

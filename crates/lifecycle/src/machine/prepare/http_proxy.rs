@@ -1,0 +1,244 @@
+//! Gives a host its HTTP proxy: the stored variables, a drop-in of containerd that reads them, and settings for apt.
+//!
+//! Kubewright's downloads and timers, and the package managers that it runs, read the stored variables themselves.
+
+mod apt;
+
+use std::net::IpAddr;
+use std::path::Path;
+
+use cluster::api::http_proxy::{HttpProxy, HttpProxySetting};
+use cluster::api::ip::is_global_unicast;
+use host::action::Action;
+use host::{HostError, Observe};
+use kubeadm::Context;
+use kubeadm::actions::bundled::doing;
+use kubeadm::actions::bundled::error::PrepareError;
+use kubeadm::actions::node::known_runtime;
+use kubeadm::context::event::{Notice, Warning, WarningPrefix};
+use kubeadm::observed::http_proxy::{STORED, has_own, names_proxy, of_process, require_working, stored};
+use kubeadm::observed::service::Service;
+use kubeadm::situation::{Operation, Permit};
+use serde::{Deserialize, Serialize};
+
+use super::earlier::Earlier;
+use super::facts::{CONTAINERD, Facts};
+use super::step::{Content, Step};
+use super::{Preparation, plan, runtime};
+
+const DROP_IN: &str = "/etc/systemd/system/containerd.service.d/kubewright-http-proxy.conf";
+/// The first line of each file.
+const ORIGIN: &str = "Written by `kubewright node prepare --http-proxy`, which also replaces and removes it.";
+
+/// A file with its mode, and its content unless it is not wanted.
+type WantedFile = (&'static str, u32, Option<String>);
+
+/// Why the container runtime of a host does not get the proxy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RuntimeExemption {
+    /// The administrator has given containerd a proxy.
+    OwnProxy,
+    /// The runtime is not containerd.
+    OtherRuntime,
+}
+
+impl RuntimeExemption {
+    /// The reason, and what the administrator can do.
+    pub fn explanation(self) -> (&'static str, &'static str) {
+        match self {
+            Self::OwnProxy => (
+                "containerd has a proxy of its own, which stays",
+                "to use the new one, remove the variables that `systemctl cat containerd` shows, restart containerd, and run the same \
+                 command again",
+            ),
+            Self::OtherRuntime => (
+                "the container runtime is not containerd, and does not get the proxy",
+                "give that runtime its proxy yourself",
+            ),
+        }
+    }
+}
+
+/// What is left to do for a host's proxy.
+pub(crate) struct ProxyPlan {
+    setting: HttpProxySetting,
+    pub(super) steps: Vec<Step>,
+    pub exemption: Option<RuntimeExemption>,
+}
+
+impl ProxyPlan {
+    /// Compares the host with the setting.
+    pub fn observe(context: Context<'_>, setting: &HttpProxySetting) -> Result<Self, PrepareError> {
+        let (host, facts) = (context.host, Facts::observe(context.host, false)?);
+        let setting = setting.clone().with_direct(own_networks(host)?);
+        let awaits_restart =
+            Earlier::load(host, context.state_directory)?.is_some_and(|it| it.awaits_restart());
+        // Until containerd is installed, nothing shows whether the administrator has prepared a proxy for it.
+        let service = Service::observe(host, CONTAINERD);
+        let had_drop_in = host.try_exists(Path::new(DROP_IN))?;
+        let exemption = match &service {
+            _ if setting.proxy().is_none() => None,
+            _ if facts.other_runtime().is_some() => Some(RuntimeExemption::OtherRuntime),
+            Some(service) if has_own(host, service)? => Some(RuntimeExemption::OwnProxy),
+            // systemd can give all services a proxy, which only their processes show.
+            Some(Service { process: Some(process), .. }) if !had_drop_in && !awaits_restart => {
+                names_proxy(&of_process(host, process)?).then_some(RuntimeExemption::OwnProxy)
+            }
+            _ => None,
+        };
+        let has_drop_in = setting.proxy().is_some() && service.is_some() && exemption.is_none();
+        let drop_in = has_drop_in.then(|| format!("# {ORIGIN}\n[Service]\nEnvironmentFile=-{STORED}\n"));
+        let mut steps = file_steps(
+            host,
+            [(STORED, 0o600, setting.proxy().map(render_variables)), (DROP_IN, 0o644, drop_in)],
+        )?;
+        let concerns_runtime = (has_drop_in || had_drop_in) && !steps.is_empty();
+        steps.extend(file_steps(host, apt::files(host, setting.proxy())?)?);
+        if facts.runtime_runs && (concerns_runtime || awaits_restart) {
+            steps.push(Step::StartRuntime(&known_runtime::CONTAINERD));
+        }
+        Ok(Self { setting, steps, exemption })
+    }
+
+    /// Like [`Self::observe`], for the proxy that the host has stored.
+    pub(super) fn of_stored(context: Context<'_>) -> Result<Option<Self>, PrepareError> {
+        let setting = stored(context.host)?.map(HttpProxySetting::Through);
+        setting.map(|setting| Self::observe(context, &setting)).transpose()
+    }
+
+    /// The files that change, each with whether it stays. A restart that is still owed counts as a change of the variables.
+    pub fn changed_files(&self) -> Vec<(&Path, bool)> {
+        let files =
+            self.steps.iter().filter_map(|step| Some((step.file()?, !matches!(step, Step::Remove(_)))));
+        match files.collect::<Vec<_>>() {
+            files if files.is_empty() && !self.steps.is_empty() => {
+                vec![(Path::new(STORED), self.setting.proxy().is_some())]
+            }
+            files => files,
+        }
+    }
+
+    /// Refuses to store a proxy that does not work, or to replace something that is no file.
+    pub(super) fn check(&self, host: &dyn Observe) -> Result<(), PrepareError> {
+        let is_new = self.steps.iter().any(|step| step.file() == Some(Path::new(STORED)));
+        self.setting.proxy().filter(|_| is_new).map_or(Ok(()), |proxy| require_working(host, proxy))?;
+        plan::require_places(host, &self.steps)
+    }
+
+    /// Performs the steps. Pods keep running while containerd restarts.
+    pub(super) async fn perform(
+        &self,
+        context: Context<'_>,
+        earlier: &mut Earlier,
+    ) -> Result<(), PrepareError> {
+        let host = context.host;
+        if self.steps.is_empty() {
+            return Ok(());
+        }
+        let facts = Facts::observe(host, false)?;
+        earlier.note(host, context.state_directory, &self.steps)?;
+        for step in &self.steps {
+            context.tell(doing(&step.sentence()));
+            step.perform(context, earlier)?;
+        }
+        match self.steps.last() {
+            Some(Step::StartRuntime(_)) => match runtime::await_answer(&facts).await {
+                // The containerd of Docker serves no kubelet until `node prepare` has configured it.
+                Err(error) if facts.is_in_use || !error.failure.is_unimplemented() => Err(error.into()),
+                _ => Ok(()),
+            },
+            // A containerd that is stopped must find its drop-in when it starts.
+            _ => Ok(host.act(Action::ReloadUnits)?),
+        }
+    }
+
+    /// Warns if the container runtime does not get the proxy.
+    pub(super) fn warn(&self, context: Context<'_>) {
+        if let Some((reason, help)) = self.exemption.map(RuntimeExemption::explanation) {
+            warn(context, format!("{reason}; {help}"));
+        }
+    }
+}
+
+/// Sets only the proxy, also on a node that `node prepare` has not prepared.
+pub async fn set(
+    context: Context<'_>,
+    setting: &HttpProxySetting,
+    dry_run: bool,
+) -> Result<Preparation<()>, PrepareError> {
+    let _permit = (!dry_run).then(|| Permit::on_host(context, Operation::NodePrepare)).transpose()?;
+    let plan = ProxyPlan::observe(context, setting)?;
+    plan.check(context.host)?;
+    plan.warn(context);
+    if dry_run {
+        plan.steps
+            .iter()
+            .for_each(|step| context.tell(Notice::Would(format!("Would {}", step.sentence())).into()));
+        return Ok(Preparation::DryRun);
+    }
+    plan.perform(context, &mut Earlier::load(context.host, context.state_directory)?.unwrap_or_default())
+        .await?;
+    Ok(if plan.steps.is_empty() { Preparation::NothingToDo } else { Preparation::Done(()) })
+}
+
+/// Warns if this run has a proxy that the host's containerd will lack. Call it only if no proxy is stored.
+pub(super) fn warn_of_variable(context: Context<'_>) -> Result<(), HostError> {
+    let host = context.host;
+    if names_proxy(&context.environment.proxies)
+        && !Service::observe(host, CONTAINERD).map_or(Ok(false), |it| has_own(host, &it))?
+    {
+        let message = "HTTPS_PROXY applies only to this run, so containerd will pull images without a proxy. To store the proxy, give \
+             it to --http-proxy of `kubewright node prepare`, or to httpProxy in the cluster file";
+        warn(context, message.into());
+    }
+    Ok(())
+}
+
+fn warn(context: Context<'_>, message: String) {
+    context.tell(Warning::new(message).prefixed(WarningPrefix::Phase("prepare")).into());
+}
+
+/// The networks of the interfaces that have a default route. They stand for nodes with public addresses. Single addresses are left
+/// out, because virtual ones come and go.
+fn own_networks(host: &dyn Observe) -> Result<Vec<String>, HostError> {
+    let network = host.network()?;
+    let is_default = |name: &str| {
+        network.routes.iter().flatten().any(|route| route.destination.1 == 0 && route.interface == name)
+    };
+    let is_network = |(address, prefix): &&(IpAddr, u8)| {
+        is_global_unicast(*address) && *prefix < if address.is_ipv4() { 32 } else { 128 }
+    };
+    let addresses = network.interfaces.iter().filter(|it| is_default(&it.name)).flat_map(|it| &it.addresses);
+    let mut networks: Vec<String> =
+        addresses.filter(is_network).map(|(address, prefix)| format!("{address}/{prefix}")).collect();
+    networks.sort();
+    Ok(networks)
+}
+
+/// The values need no escapes: credentials are percent-encoded, and all else is a checked name or address.
+fn render_variables(proxy: &HttpProxy) -> String {
+    let lines: String =
+        proxy.variables().iter().map(|(name, value)| format!("{name}=\"{value}\"\n")).collect();
+    format!("# {ORIGIN}\n{lines}")
+}
+
+fn file_steps(
+    host: &dyn Observe,
+    files: impl IntoIterator<Item = WantedFile>,
+) -> Result<Vec<Step>, HostError> {
+    let mut steps = Vec::new();
+    for (path, mode, content) in files {
+        let content = content.map(String::into_bytes);
+        if host.read(Path::new(path))? != content {
+            steps.push(match content {
+                Some(content) => Step::Write { path: path.into(), mode, content: Content::Made(content) },
+                None => Step::Remove(path.into()),
+            });
+        }
+    }
+    Ok(steps)
+}
+
+#[cfg(test)]
+mod tests;
