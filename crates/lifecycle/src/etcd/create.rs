@@ -129,10 +129,17 @@ pub async fn create(context: Context<'_>, request: &CreateRequest) -> Result<Cre
     let client = connect(context, &endpoints, &files)?;
     let serving = serving(&client).await;
     let [authority, ..] = &files;
-    if request.hosts.iter().any(|host| !serving.contains(&peer_url_of(host)))
-        && bridge(&load_certificates(context.host, Path::new(authority))?).is_some()
-    {
+    let new_hosts: Vec<_> = request.hosts.iter().filter(|it| !serving.contains(&peer_url_of(it))).collect();
+    if !new_hosts.is_empty() && bridge(&load_certificates(context.host, Path::new(authority))?).is_some() {
         return Err(CreateError::Rotating);
+    }
+    let runtimes = runtime(&config.cluster).map_or(endpoint::KNOWN.to_vec(), |named| vec![named]);
+    for host in new_hosts {
+        let checks = remote::check_clock(context.clock.now())
+            + &refusals(&etcd.data_dir, &config.cluster.certificates_dir)
+            + "command -v kubelet >/dev/null || refuse 'the kubelet is not installed'\n"
+            + &require_runtime(&runtimes);
+        remote::put(context.host, &host.destination(), &[], &checks, "")?;
     }
     let tell = |host: &MemberHost, outcome| {
         let message = format!("{}: certificates and manifest installed", host.name);
@@ -147,14 +154,11 @@ pub async fn create(context: Context<'_>, request: &CreateRequest) -> Result<Cre
         etcd.extra_args.extend(founding(&request.hosts));
         etcd.extra_args.extend(http_url(host).map(|url| argument("listen-client-http-urls", url)));
         let files = files_of(context, &config, &etcd, host)?;
-        let before = remote::check_clock(context.clock.now())
-            + &refusals(&etcd.data_dir, &config.cluster.certificates_dir)
-            + "command -v kubelet >/dev/null || refuse 'the kubelet is not installed'\n";
         let after = match runtime(&config.cluster) {
             Some(_) => START.to_owned(),
             None => tell_runtime(KUBELET_CONFIG, &endpoint::KNOWN) + START,
         };
-        remote::put(context.host, &host.destination(), &files, &before, &after)?;
+        remote::put(context.host, &host.destination(), &files, "", &after)?;
         tell(host, "installed");
     }
     wait_until_all_vote(&client).await?;
@@ -204,6 +208,14 @@ fn refusals(data: &str, certificates: &str) -> String {
 fn runtime(cluster: &ClusterConfiguration) -> Option<&str> {
     let document = &cluster.component_configs.kubelet.document;
     document.get(RUNTIME)?.as_str().filter(|endpoint| !endpoint.is_empty())
+}
+
+/// Shell commands that refuse a host on which none of `endpoints` exists.
+fn require_runtime(endpoints: &[&str]) -> String {
+    let sockets = endpoints.iter().map(|endpoint| endpoint.trim_start_matches("unix://"));
+    let tests: String = sockets.map(|socket| format!("[ -S {} ] || ", ShellWord::new(socket))).collect();
+    let message = format!("no container runtime is running at {}", endpoints.join(" or "));
+    format!("{tests}refuse {}\n", ShellWord::new(&message))
 }
 
 /// Shell commands that write the first of `endpoints` that exists on the host into its kubelet configuration.
@@ -397,6 +409,20 @@ mod tests {
         fs::create_dir_all(format!("{certificates}/etcd/ca.crt")).unwrap();
         assert_eq!(shell(&refusals(&data, &certificates)), "");
         assert!(!Path::new(&root).join("run").exists());
+    }
+
+    #[test]
+    fn a_host_needs_one_of_the_container_runtimes() {
+        let root = tempfile::tempdir().unwrap();
+        let [first, second] =
+            ["a.sock", "it's.sock"].map(|name| root.path().join(name).display().to_string());
+        let script = require_runtime(&[&format!("unix://{first}"), &second]);
+        assert_eq!(
+            shell(&script),
+            format!("no container runtime is running at unix://{first} or {second}\n")
+        );
+        let _listener = UnixListener::bind(&second).unwrap();
+        assert_eq!(shell(&script), "");
     }
 
     #[test]

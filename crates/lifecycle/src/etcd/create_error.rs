@@ -145,7 +145,8 @@ impl Explain for CreateError {
     fn help(&self) -> Option<String> {
         match self {
             Self::NoVote { .. } => Some(
-                "check that the hosts reach each other on the ports 2379 and 2380, and read the log of a member on its host: \
+                "check that the hosts have the image of etcd or can pull it, and that they reach each other on the ports 2379 \
+                 and 2380. Read the log of a member on its host: \
                  crictl logs $(crictl ps --all --name etcd --quiet | head -1); then run the command again"
                     .into(),
             ),
