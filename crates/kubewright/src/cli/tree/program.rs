@@ -90,13 +90,15 @@ Further nodes       {program} token create --print-join-command
 Further control-plane nodes
                     {program} endpoint set HOST, if the cluster has no control-plane endpoint yet
                     {program} init phase upload-certs --upload-certs
+Verification        {program} conformance cluster
 Access for others   {program} kubeconfig user --client-name NAME
 Backups             {program} etcd snapshot schedule
 Certificates        {program} certs check-expiration
 Upgrades            {program} upgrade plan
 
-Clusters usually also need things that Kubewright does not install: storage, an ingress controller, monitoring, and a place for
-events and logs, which Kubernetes keeps only for a short time. See https://kubernetes.io/docs/concepts/cluster-administration/addons/"#,
+Clusters usually also need things that Kubewright does not install: storage, an ingress controller, network policies, monitoring,
+dashboards, and a place for events and logs, which Kubernetes keeps only for a short time.
+See https://kubernetes.io/docs/concepts/cluster-administration/addons/"#,
     )
     .offered(OURS);
 
