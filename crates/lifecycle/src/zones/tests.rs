@@ -97,6 +97,15 @@ fn what_is_left_is_counted() {
 }
 
 #[test]
+fn nodes_of_several_providers_are_warned_of() {
+    let mut found = cluster("abc", Endpoint::EachNode(String::new()));
+    found.nodes[0].provider = Some("aws".into());
+    assert!(found.warnings().is_empty());
+    found.nodes[1].provider = Some("gce".into());
+    assert_eq!(found.warnings()[0].code, "several-providers");
+}
+
+#[test]
 fn uneven_and_unknown_zones_are_warned_of() {
     let mut found = cluster("abc", Endpoint::EachNode(String::new()));
     let codes = |found: &Zones| found.warnings().iter().map(|warning| warning.code).collect::<Vec<_>>();

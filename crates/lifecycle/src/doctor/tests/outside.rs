@@ -1,4 +1,4 @@
-//! Tests of the rules for what a cluster needs from outside: an external etcd, and volumes.
+//! Tests of the rules for what a cluster needs from outside: hosts for etcd, and volumes.
 
 use cluster::artifacts::static_pod::Component;
 use kubeadm::observed::manifest::Manifest;
@@ -33,6 +33,16 @@ fn an_external_etcd_needs_three_hosts_of_each_kind() {
     assert!(has_few_hosts("10.0.0.9", 1, 3) && has_few_hosts("etcd1", 3, 2));
     assert!(!has_few_hosts("10.0.0.9", 3, 3));
     assert!(!has_few_hosts("10.0.0.1", 1, 1), "a service on this node is not on a separate host");
+}
+
+#[test]
+fn an_even_number_of_members_is_noted() {
+    let is_noted = |members| {
+        let mut case = healthy();
+        case.status.etcd = etcd_of(members);
+        faults(case).iter().any(|it| it.code.0 == "doctor.etcd-even")
+    };
+    assert_eq!([1, 2, 3, 4].map(is_noted), [false, true, false, true]);
 }
 
 #[test]

@@ -112,8 +112,8 @@ mod tests {
     use super::*;
     use crate::machine::prepare::{Repository, Source};
 
-    #[test]
-    fn a_restart_that_was_missed_is_made_up_for() {
+    /// A Debian machine with containerd.
+    fn debian() -> FakeHost {
         let mut machine = FakeHost::ready();
         machine.programs.extend(["apt-get", "containerd"]);
         machine.sockets.insert("/var/run/containerd/containerd.sock");
@@ -123,26 +123,58 @@ mod tests {
             .file("/etc/containerd/config.toml", config)
             .file("/srv/v1.37/deb/Release.key", "")
             .file("/var/lib/dpkg/status", "Package: bash\nStatus: install ok installed\n");
-        let check = |notes: &str, expected: bool| {
-            let (steps, _) = Testbed::new(machine.clone()).run(async |context| {
-                let repository = Repository {
-                    address: Some("file:///srv".into()),
-                    version: "v1.37".into(),
-                    key: None,
-                    has_crictl: false,
-                };
-                let supply = Supply::open(context, &Source::Packages(repository), Layout::default()).await?;
-                let facts = Facts::observe(context.host, false)?;
-                let earlier: Earlier = serde_json::from_str(notes).unwrap();
-                let asked =
-                    Asked { pod_range: None, has_ipv6: false, keeps_runtime: false, chosen: Vec::new() };
-                plan(context.host, &supply, &facts, Some(&earlier), &asked).await
+        machine
+    }
+
+    /// The steps of a preparation from packages, after a run that has left these notes.
+    fn planned(machine: FakeHost, notes: &str) -> Vec<Step> {
+        let (steps, _) = Testbed::new(machine).run(async |context| {
+            let repository = Repository {
+                address: Some("file:///srv".into()),
+                version: "v1.37".into(),
+                key: None,
+                has_crictl: false,
+            };
+            let supply = Supply::open(context, &Source::Packages(repository), Layout::default()).await?;
+            let facts = Facts::observe(context.host, false)?;
+            let earlier: Earlier = serde_json::from_str(notes).unwrap();
+            let asked = Asked { pod_range: None, has_ipv6: false, keeps_runtime: false, chosen: Vec::new() };
+            plan(context.host, &supply, &facts, Some(&earlier), &asked).await
+        });
+        steps.unwrap()
+    }
+
+    #[test]
+    fn a_restart_that_was_missed_is_made_up_for() {
+        let is_restarted =
+            |notes| planned(debian(), notes).iter().any(|step| matches!(step, Step::StartRuntime(_)));
+        assert!(!is_restarted("{}"));
+        assert!(is_restarted(r#"{ "restartPending": true }"#));
+    }
+
+    #[test]
+    fn modules_and_parameters_are_set_now_and_at_boot() {
+        let mut machine = debian();
+        machine.file("/proc/sys/net/ipv4/ip_forward", "0\n");
+        let steps = planned(machine, "{}");
+        let written = |file: &str| {
+            let content = steps.iter().find_map(|step| match step {
+                Step::Write { path, content: Content::Made(content), .. } if path == Path::new(file) => {
+                    Some(content)
+                }
+                _ => None,
             });
-            let is_restarted = steps.unwrap().iter().any(|step| matches!(step, Step::StartRuntime(_)));
-            assert_eq!(is_restarted, expected, "{notes}");
+            String::from_utf8_lossy(content.unwrap())
         };
-        check("{}", false);
-        check(r#"{ "restartPending": true }"#, true);
+        assert_eq!(written(MODULES_FILE), "overlay\nbr_netfilter\n");
+        assert_eq!(
+            written(parameters::FILE),
+            "-net.ipv4.ip_forward = 1\n-net.bridge.bridge-nf-call-iptables = 1\n-net.bridge.bridge-nf-call-ip6tables = 1\n"
+        );
+        let sentences: Vec<String> = steps.iter().map(Step::sentence).collect();
+        for sentence in ["load the kernel module br_netfilter", "set net.ipv4.ip_forward to 1"] {
+            assert!(sentences.iter().any(|it| it == sentence), "{sentences:?}");
+        }
     }
 
     #[test]
