@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use host::parallel::in_parallel;
 use kubeadm::actions::node::drain::Losses;
 use lifecycle::agent::requests::LockHost;
-use lifecycle::maintenance::patch::{Order, Prospect, RETURN_TIMEOUT, Stage};
+use lifecycle::maintenance::patch::{Order, PatchOutcome, Prospect, RETURN_TIMEOUT, Stage};
 use lifecycle::maintenance::requests::{BeginPatch, ForgetPatch, ObservePatchStage, PlanPatch};
 use lifecycle::settings::KnownNode;
 use serde_json::json;
@@ -68,9 +68,14 @@ impl Fleet<'_> {
     }
 
     /// Ends a run that has patched all its hosts. Until then, they remember it, so that an interrupted run does not repeat them.
-    pub fn end_patch(&self, hosts: impl Iterator<Item = impl AsRef<str>>) -> Result<(), FleetError> {
+    /// Returns what the run has left on each host that it has patched.
+    pub fn end_patch(
+        &self,
+        hosts: impl Iterator<Item = impl AsRef<str>>,
+    ) -> Result<BTreeMap<String, PatchOutcome>, FleetError> {
         let hosts: Vec<&Connection> = hosts.filter_map(|name| self.connections.get(name.as_ref())).collect();
-        all(in_parallel(&hosts, PARALLEL_QUERIES, |host| host.query(&ForgetPatch))).map(drop)
+        let end = |it: &&Connection| Ok(it.query(&ForgetPatch)?.map(|outcome| (it.name.clone(), outcome)));
+        Ok(all(in_parallel(&hosts, PARALLEL_QUERIES, end))?.into_iter().flatten().collect())
     }
 
     /// Starts the patch of a host that is drained, and follows it. `holder` describes this run, for the host's lock.

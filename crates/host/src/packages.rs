@@ -9,6 +9,8 @@ use crate::commands::Invocation;
 
 /// Makes apt wait up to 600 s for another program to release the dpkg lock.
 const APT_LOCK_TIMEOUT: &str = "DPkg::Lock::Timeout=600";
+/// Installed packages keep their marks, and new ones become automatic. Otherwise apt marks each named package as manual.
+const APT_KEEP_MARKS: &str = "--mark-auto";
 const APT_DOWNGRADES: &str = "--allow-downgrades";
 
 /// Makes dnf see the packages that are excluded from upgrades. dnf 4 knows the first value, and dnf 5 the second.
@@ -46,10 +48,21 @@ pub enum PackageAction<'a> {
     Unhold(&'a [String]),
     /// Updates the whole package index, and fails if a source cannot be read. This and the following are only for apt and dnf.
     RefreshAll,
-    /// Prints the updates that remove nothing; `with_held` adds all others. dnf always prints all.
-    ListUpdates { with_held: bool },
-    /// Prints `kubelet | VERSION | REPOSITORY` for each version that can be installed.
-    ListKubelets,
+    /// Prints the updates that remove nothing; `with_held` adds all others. dnf always prints all. apt leaves the packages in
+    /// `kept`, which are `NAME=VERSION`, and the updates that need newer ones.
+    ListUpdates { with_held: bool, kept: &'a [String] },
+    /// Prints `NAME | VERSION | REPOSITORY` for each version of these packages that can be installed.
+    ListVersions(&'a [String]),
+    /// Only for apt: downloads a file as apt downloads an index, with its proxy, CAs and credentials.
+    Fetch { url: &'a str, to: &'a Path },
+    /// Only for rpm: trusts the keys in a file.
+    ImportKey(&'a Path),
+    /// Only for rpm: removes all copies of the key with this package name.
+    EraseKey(&'a str),
+    /// Only for rpm: prints the trusted keys, armored.
+    ListKeys,
+    /// Only for rpm: prints the signatures of the installed kubelet package, in hexadecimal digits.
+    ListKubeletSignatures,
     /// Installs other versions of packages, even if they are held or locked, and removes no package.
     Replace(&'a [String]),
     /// Only downloads what [`Self::Replace`] would install.
@@ -60,8 +73,10 @@ pub enum PackageAction<'a> {
     Divert { path: &'a Path, aside: &'a Path },
     /// Undoes [`Self::Divert`].
     EndDiversion(&'a Path),
-    /// Updates packages, and asks no question. Edited configuration files stay.
+    /// Updates packages, and asks no question. Edited configuration files stay, and so do apt's automatic marks.
     Update(&'a [String]),
+    /// Only for apt: fails if [`Self::Update`] would find no solution.
+    SimulateUpdate(&'a [String]),
     /// Completes installations that were interrupted, or have failed.
     Complete,
     /// Only for dnf: ends with status 1 if installed updates wait for a reboot.
@@ -134,10 +149,15 @@ impl PackageManager {
                     .push(if self == Self::Apt { "--download-only" } else { "--downloadonly" }.into());
                 return invocation;
             }
+            (_, A::SimulateUpdate(words)) => {
+                let mut invocation = Self::Apt.invocation(A::Update(words));
+                invocation.arguments.push("--simulate".into());
+                return invocation;
+            }
             (Self::Apt, A::Replace(names)) => {
                 let mut invocation = self.invocation(A::Install(names));
                 invocation.arguments.retain(|argument| argument != APT_DOWNGRADES);
-                invocation.arguments.push("--no-remove".into());
+                invocation.arguments.extend(["--no-remove".into(), APT_KEEP_MARKS.into()]);
                 return invocation;
             }
             (_, A::Divert { path, aside }) => {
@@ -157,7 +177,23 @@ impl PackageManager {
             (Self::Apt, A::RefreshAll) => {
                 ("apt-get", &["update", "--quiet", "--option=APT::Update::Error-Mode=any"], &[])
             }
-            (Self::Apt, A::ListKubelets) => ("apt-cache", &["madison", "kubelet"], &[]),
+            (Self::Apt, A::ListVersions(names)) => ("apt-cache", &["madison"], names),
+            (_, A::ListVersions(names)) => {
+                const FORMAT: &str = "--queryformat=%{name} | %{version} | %{repoid}\n";
+                ("dnf", &[DNF_WITH_EXCLUDED, "repoquery", "--quiet", "--available", FORMAT], names)
+            }
+            (_, A::Fetch { url, to }) => {
+                return Invocation::new(
+                    "/usr/lib/apt/apt-helper",
+                    &["download-file", url, &to.to_string_lossy()],
+                );
+            }
+            (_, A::ImportKey(path)) => return Invocation::new("rpm", &["--import", &path.to_string_lossy()]),
+            (_, A::EraseKey(name)) => return Invocation::new("rpm", &["--erase", "--allmatches", name]),
+            (_, A::ListKeys) => ("rpm", &["--query", "--queryformat=%{DESCRIPTION}\n", "gpg-pubkey"], &[]),
+            (_, A::ListKubeletSignatures) => {
+                ("rpm", &["--query", "--queryformat=%{RSAHEADER}\n%{DSAHEADER}\n", "kubelet"], &[])
+            }
             (Self::Apt, A::Refresh) => ("apt-get", &["update", "--quiet"], &[]),
             (Self::Apt, A::Install(names)) => {
                 let options = &[
@@ -188,10 +224,10 @@ impl PackageManager {
             (Self::Apt, A::Hold(names)) => ("apt-mark", &["hold"], names),
             (Self::Apt, A::Unhold(names)) => ("apt-mark", &["unhold"], names),
             // apt would keep back a kernel if a mirror lacks a package that it only recommends.
-            (Self::Apt, A::ListUpdates { with_held: false }) => {
-                ("apt-get", &["upgrade", "--simulate", "--with-new-pkgs", "--no-install-recommends"], &[])
+            (Self::Apt, A::ListUpdates { with_held: false, kept }) => {
+                ("apt-get", &["upgrade", "--simulate", "--with-new-pkgs", "--no-install-recommends"], kept)
             }
-            (Self::Apt, A::ListUpdates { with_held: true }) => {
+            (Self::Apt, A::ListUpdates { with_held: true, .. }) => {
                 ("apt-get", &["dist-upgrade", "--simulate", "--ignore-hold", "--no-install-recommends"], &[])
             }
             (Self::Apt, A::Update(names)) => {
@@ -200,6 +236,7 @@ impl PackageManager {
                     "--yes",
                     "--quiet",
                     "--only-upgrade",
+                    APT_KEEP_MARKS,
                     "--no-install-recommends",
                     "--no-remove",
                     "--option",
@@ -225,14 +262,10 @@ impl PackageManager {
                     &[],
                 )
             }
-            (_, A::ListKubelets) => {
-                const FORMAT: &str = "--queryformat=%{name} | %{version} | %{repoid}\n";
-                ("dnf", &[DNF_WITH_EXCLUDED, "repoquery", "--quiet", "--available", FORMAT, "kubelet"], &[])
-            }
             (_, A::Replace(names)) => {
                 ("dnf", &[DNF_WITH_EXCLUDED, "--disableplugin=versionlock", "install", "--assumeyes"], names)
             }
-            (_, A::Update(names)) => ("dnf", &["upgrade", "--assumeyes"], names),
+            (_, A::Update(words)) => return dnf_upgrade(&["--assumeyes"], words),
             // An rpm transaction leaves nothing to configure.
             (_, A::Complete) => ("rpm", &["--version"], &[]),
             (_, A::AskForReboot) => ("dnf", &["--quiet", "needs-restarting", "-r"], &[]),
@@ -262,9 +295,26 @@ impl PackageManager {
     }
 }
 
+/// `dnf upgrade`, for the real run and for its trial. It leaves out an update that needs an excluded package, as apt does.
+pub(crate) fn dnf_upgrade(options: &[&str], words: &[String]) -> Invocation {
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    Invocation::new("dnf", &[&["upgrade", "--nobest"], options, &words].concat())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_simulation_is_the_real_update_and_both_keep_the_marks() {
+        let words = ["libssl3".to_owned(), "crun=1.8".to_owned()];
+        let real = PackageManager::Apt.invocation(PackageAction::Update(&words)).line();
+        assert!(real.contains(" --mark-auto "), "{real}");
+        assert_eq!(
+            PackageManager::Apt.invocation(PackageAction::SimulateUpdate(&words)).line(),
+            real + " --simulate"
+        );
+    }
 
     #[test]
     fn only_the_repository_of_kubernetes_may_bring_a_new_key() {

@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use crate::commands::Invocation;
+use crate::packages::dnf_upgrade;
 use crate::packet_filter::PacketFilter;
 use crate::windows::ServiceState;
 use crate::{HostError, Observe};
@@ -41,6 +42,8 @@ pub enum Query<'a> {
     ServiceActive(&'a str),
     /// The unit files, the command, the environment and the main process of the service.
     ServiceUnit(&'a str),
+    /// What a restart of the systemd unit would do, and which other units it would restart.
+    ServiceRestart(&'a str),
     /// The recent log lines of the service.
     Journal(&'a str),
     /// The last lines that the journal has with this `SyslogIdentifier`.
@@ -57,6 +60,8 @@ pub enum Query<'a> {
     AptSources,
     /// The updates that dnf would install, from the index that it has. The status is 100 if there are any.
     DnfUpdates,
+    /// What `dnf upgrade` would do with these arguments. It is declined, so the status is 1 unless there is nothing to do.
+    DnfUpgradeTrial(&'a [String]),
     /// The version of `kubectl`, as JSON.
     KubectlVersion,
     /// Whether the clock is synchronized with a time server.
@@ -91,6 +96,7 @@ impl Query<'_> {
                 Invocation::new("apt-get", &["indextargets", "--no-release-info", "--format", "$(REPO_URI)"])
             }
             Self::DnfUpdates => Invocation::new("dnf", &["--quiet", "--cacheonly", "check-update"]),
+            Self::DnfUpgradeTrial(words) => dnf_upgrade(&["--cacheonly", "--assumeno"], words),
             Self::KubectlVersion => Invocation::new("kubectl", &["version", "--client", "--output=json"]),
             Self::ClockSynchronized => {
                 Invocation::new("timedatectl", &["show", "--property=NTPSynchronized", "--value"])
@@ -164,6 +170,10 @@ impl ServiceManager {
             (Self::Systemd, Query::ServiceFiles(service)) => {
                 Invocation::new("systemctl", &["show", "--property=LoadState,NeedDaemonReload", service])
             }
+            (Self::Systemd, Query::ServiceRestart(unit)) => {
+                let properties = "--property=LoadState,Type,Transient,KillMode,MainPID,RefuseManualStart,RefuseManualStop,RequiredBy,RequisiteOf,BoundBy,ConsistsOf";
+                Invocation::new("systemctl", &["show", properties, "--", unit])
+            }
             (Self::Systemd, Query::Journal(service)) => {
                 let arguments = ["--unit", service, "--lines", "200", "--output", "cat", "--no-pager"];
                 Invocation::new("journalctl", &arguments)
@@ -179,7 +189,11 @@ impl ServiceManager {
             }
             (
                 Self::OpenRc,
-                Query::ServiceFiles(_) | Query::ServiceUnit(_) | Query::Journal(_) | Query::Printed(_),
+                Query::ServiceFiles(_)
+                | Query::ServiceUnit(_)
+                | Query::ServiceRestart(_)
+                | Query::Journal(_)
+                | Query::Printed(_),
             ) => {
                 return None;
             }
@@ -192,6 +206,7 @@ impl ServiceManager {
                 | Query::ContainerdSettings { .. }
                 | Query::AptSources
                 | Query::DnfUpdates
+                | Query::DnfUpgradeTrial(_)
                 | Query::KubectlVersion
                 | Query::ClockSynchronized
                 | Query::RpmPackages(_)

@@ -6,7 +6,7 @@ use kubeadm::actions::node::drain::Losses;
 use kubeadm::actions::packages;
 use serde::{Deserialize, Serialize};
 
-use super::patch::{self, Order, Prospect, Stage};
+use super::patch::{self, Order, PatchOutcome, Prospect, Stage};
 use crate::protocol::{Agent, Refusal, Request, SHORT_TIMEOUT};
 
 /// The timeout for draining the Pods that have arrived since a member drained the node.
@@ -80,16 +80,16 @@ impl Request for ObservePatchStage {
     }
 }
 
-/// Forgets a patch that is done.
+/// Forgets a patch that is done, and says what it has left.
 #[derive(Serialize, Deserialize)]
 pub struct ForgetPatch;
 
 impl Request for ForgetPatch {
-    type Answer = ();
+    type Answer = Option<PatchOutcome>;
     const NAME: &str = "forgetPatch";
     const DOING: &str = "patching";
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
-        Ok(patch::forget(agent.context)?)
+        Ok(patch::conclude(agent.context)?)
     }
 }

@@ -13,7 +13,10 @@ const ORDER: &[Flag] = &[
         &["auto", "always", "never"],
         "When to reboot; auto is after a new kernel, or if the distribution asks for it.",
     ),
-    Flag::switch("runtime", "Also update a container runtime from the distribution's packages."),
+    Flag::switch(
+        "runtime",
+        "Also update a container runtime from the distribution's packages, within its minor version.",
+    ),
     Flag::switch("dry-run", "Only refresh the index of packages, and show what would be done."),
     YES,
 ];
@@ -31,6 +34,8 @@ pub const NODE_PATCH: Command = Command::run(Task::Node(Node::Patch), "patch [--
         r#"Drains this node, installs the updates of apt or dnf, or runs your command instead. Kubernetes and the container runtime are held
 back. A service does the work, so it continues if this command is killed. After a reboot, the node uncordons itself once it works.
 
+Without a reboot, the services that run replaced libraries are restarted, but never etcd or the container runtime. The rest is named.
+
 A control-plane node waits for the lock, and refuses if etcd would lose its majority. A node that you have cordoned stays cordoned."#,
     )
     .example("  {program} node patch");
@@ -39,7 +44,7 @@ pub const CLUSTER_PATCH: Command = Command::run(Task::Cluster(Cluster::Patch), "
     .takes(Positionals::AtLeast(1))
     .long(
         r#"Does what 'node patch' does, on one node after the other: in the order of upgrades, and with the 'drain' and 'options' of the file.
-A node without updates is not drained. The first failure ends the run, as does a host that is not back within 15 minutes.
+A node without work is not drained. The first failure ends the run, as does a host that is not back within 15 minutes.
 
 If the run is interrupted, run the same command again: it leaves out the hosts that are done."#,
     )

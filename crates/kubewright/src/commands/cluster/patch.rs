@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::story::Story;
 use super::{Command, Failure, Output, confirm, connect, file, holder, left_out, refuse_empty, usage, waits};
 use crate::cli::names;
-use crate::commands::node::patch::{order, text};
+use crate::commands::node::patch::{add_outcome, order, text};
 use crate::render;
 
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
@@ -44,10 +44,10 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     work.plan.left_out = off.into_iter().filter(|it| only.is_empty() || only.contains(&it.host)).collect();
     fleet.foresee_drains(command.context.host, &mut work.plan).map_err(failed)?;
     let story = Story::begin(command, &file);
+    let width = work.prospects.keys().map(String::len).max().unwrap_or_default();
     match command.output {
         Output::Json => story.planned(&file, &work.plan),
         Output::Text => {
-            let width = work.prospects.keys().map(String::len).max().unwrap_or_default();
             work.prospects.iter().for_each(|(host, prospect)| render::print(&text(host, prospect, width)));
             render::print(&super::drains::text(&work.plan.drains));
             render::print(&left_out::note(&work.plan.left_out));
@@ -80,8 +80,13 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         "The hosts that were reached are patched"
     };
     let mut report = story.end(&outcome.conclude(&file, &work.plan)?, sentence);
-    fleet.end_patch(work.prospects.keys()).map_err(failed)?;
     report["hosts"] = json!(work.prospects);
+    for (host, left) in fleet.end_patch(work.prospects.keys()).map_err(failed)? {
+        let lines = add_outcome(&mut report["hosts"][&host], &host, &left, width);
+        if command.output == Output::Text {
+            render::print(&lines);
+        }
+    }
     end(command, report, &work.plan.left_out)
 }
 

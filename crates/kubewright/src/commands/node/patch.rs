@@ -1,8 +1,10 @@
 //! `node patch`, and what `cluster patch` has in common with it.
 
 use host::Code;
-use lifecycle::maintenance::patch::{self, Order, PatchError, Prospect, Reboot, Stage, Update};
-use serde_json::json;
+use lifecycle::maintenance::patch::{
+    self, Order, OutdatedUnit, PatchError, PatchOutcome, Prospect, Reboot, Stage, Update,
+};
+use serde_json::{Value, json};
 
 use super::losses;
 use crate::cli::names;
@@ -23,7 +25,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     if flags.bool(names::CONTINUE) {
         let stage = wait(patch::go_on(context))?.map_err(failed)?;
-        report(command, stage.as_ref());
+        report(command, stage.as_ref(), None);
         return Ok(());
     }
     let order = order(command, &command.invocation.positionals);
@@ -38,26 +40,38 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     command.confirm(Code("patch.not-confirmed"), "\nThe node is drained first. Do this?")?;
     let drain = (losses(flags), flags.duration(names::TIMEOUT).or_zero());
-    let stage = wait(async {
+    let ended = wait(async {
         patch::begin(context, &order, drain).await?;
         let stage = patch::follow(context).await?;
-        patch::forget(context)?;
-        Ok(stage)
+        Ok((stage, patch::conclude(context)?))
     })?;
-    report(command, Some(&stage.map_err(failed)?));
+    let (stage, outcome) = ended.map_err(failed)?;
+    report(command, Some(&stage), outcome.as_ref());
     Ok(())
 }
 
-fn report(command: &Command<'_>, stage: Option<&Stage>) {
+fn report(command: &Command<'_>, stage: Option<&Stage>, outcome: Option<&PatchOutcome>) {
     let (text, result) = match stage {
         None => ("No patch is under way.\n", "already-done"),
         Some(Stage::Rebooting) => ("This node reboots now, and uncordons itself once it works.\n", "done"),
         Some(_) => ("This node is patched.\n", "done"),
     };
-    command.report(
-        text,
-        json!({ "result": result, "changed": stage.is_some(), "reboots": stage == Some(&Stage::Rebooting) }),
-    );
+    let mut report =
+        json!({ "result": result, "changed": stage.is_some(), "reboots": stage == Some(&Stage::Rebooting) });
+    let left = outcome.map(|outcome| add_outcome(&mut report, "this node", outcome, 0)).unwrap_or_default();
+    command.report(&(left + text), report);
+}
+
+/// Adds what a patch has left on one host to its report, and returns the same as lines. There are none if no code was replaced.
+pub fn add_outcome(report: &mut Value, host: &str, outcome: &PatchOutcome, width: usize) -> String {
+    report["restarted"] = json!(outcome.restarted);
+    report["outdated"] = json!(outcome.outdated);
+    let restarted = match Vec::from_iter(outcome.restarted.iter().map(String::as_str)).join(", ") {
+        none if none.is_empty() && outcome.outdated.is_empty() => return none,
+        none if none.is_empty() => "nothing".into(),
+        units => units,
+    };
+    lines(host, &format!("restarted: {restarted}"), &OutdatedUnit::notes(&outcome.outdated), width)
 }
 
 /// The order of the flags, with the user's command.
@@ -81,8 +95,39 @@ pub fn text(host: &str, prospect: &Prospect, width: usize) -> String {
     let held: Vec<String> =
         prospect.updates.held.iter().map(|Update { name, to, .. }| format!("{name} {to}")).collect();
     let held = if held.is_empty() { String::new() } else { format!("; held back: {}", held.join(", ")) };
+    let outdated = OutdatedUnit::notes(prospect.outdated.iter().filter(|it| !it.is_due()));
+    lines(host, &(work + &held), &[prospect.remarks.clone(), outdated].concat(), width)
+}
+
+fn lines(host: &str, headline: &str, notes: &[String], width: usize) -> String {
     let indent = width.max(host.len());
-    let remarks =
-        prospect.remarks.iter().map(|remark| format!("{:indent$}  note: {}\n", "", table::cell(remark)));
-    format!("{host:width$}  {}\n", table::cell(&(work + &held))) + &remarks.collect::<String>()
+    let notes = notes.iter().map(|note| format!("{:indent$}  note: {}\n", "", table::cell(note)));
+    format!("{host:width$}  {}\n", table::cell(headline)) + &notes.collect::<String>()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_outcome_names_what_still_runs_replaced_code() {
+        let unit = |unit: &str, reason: &str| {
+            let processes = json!([{"id": 7, "name": "bash"}]);
+            json!({"unit": unit, "reason": reason, "processes": processes, "files": ["/usr/lib/libssl.so.3"]})
+        };
+        let outdated = [unit("session-3.scope", "not-restartable"), unit("containerd.service", "essential")];
+        let expected = json!({"restarted": ["cron.service", "ssh.service"], "outdated": outdated});
+        let (outcome, mut report) = (serde_json::from_value(expected.clone()).unwrap(), json!({}));
+        assert_eq!(
+            Vec::from_iter(add_outcome(&mut report, "w1", &outcome, 3).lines()),
+            [
+                "w1   restarted: cron.service, ssh.service",
+                "     note: replaced code still runs in containerd.service (the node depends on that)",
+                "     note: replaced code still runs in session-3.scope [bash] (no restart of a service ends that)",
+                "     note: to end all replaced code, patch with --reboot always",
+            ]
+        );
+        assert_eq!(report, expected);
+        assert_eq!(add_outcome(&mut report, "w1", &PatchOutcome::default(), 3), "");
+    }
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError};
 use kubeadm::actions::error::ChangeError;
+use kubeadm::actions::packages::refresh::RefreshError;
 use thiserror::Error;
 
 use crate::node::NodeError;
@@ -17,6 +18,8 @@ pub enum PatchError {
     Node(#[from] NodeError),
     #[error(transparent)]
     Change(#[from] ChangeError),
+    #[error(transparent)]
+    Refresh(RefreshError),
     #[error("this host has neither apt nor dnf")]
     NoManager,
     #[error("{holder} holds {path}, so no package can be changed")]
@@ -25,6 +28,10 @@ pub enum PatchError {
     NoSources,
     #[error("a source of packages cannot be read, so it is not known which updates exist")]
     SourceUnread(#[source] HostError),
+    #[error("the package manager cannot install the updates")]
+    NoSolution(#[source] HostError),
+    #[error("{unit} ran replaced code, and its restart has failed")]
+    NotRestarted { unit: String, source: HostError },
     #[error("the host was told to reboot, and has the same boot ID as before")]
     NotRebooted,
     #[error("the node is not back after {minutes} minutes: {lack}")]
@@ -42,19 +49,24 @@ impl Explain for PatchError {
             Self::Host(e) => Some(e),
             Self::Node(e) => Some(e),
             Self::Change(e) => Some(e),
+            Self::Refresh(e) => Some(e),
             _ => None,
         }
     }
 
     fn code(&self) -> Code {
         match self {
-            Self::NoManager | Self::PackagesLocked { .. } | Self::NoSources | Self::SourceUnread(_) => {
-                Code("patch.packages")
-            }
-            Self::NotRebooted | Self::NotBack { .. } | Self::Failed { .. } | Self::Vanished => {
-                Code("patch.failed")
-            }
-            Self::Host(_) | Self::Node(_) | Self::Change(_) => self.inner_code(),
+            Self::NoManager
+            | Self::PackagesLocked { .. }
+            | Self::NoSources
+            | Self::SourceUnread(_)
+            | Self::NoSolution(_) => Code("patch.packages"),
+            Self::NotRestarted { .. }
+            | Self::NotRebooted
+            | Self::NotBack { .. }
+            | Self::Failed { .. }
+            | Self::Vanished => Code("patch.failed"),
+            Self::Host(_) | Self::Node(_) | Self::Change(_) | Self::Refresh(_) => self.inner_code(),
         }
     }
 
@@ -63,8 +75,9 @@ impl Explain for PatchError {
             Self::NoManager => "name your own command for the updates after two dashes: -- COMMAND".into(),
             Self::NoSources => "add the sources of the distribution, and run the command again".into(),
             Self::SourceUnread(_) => "make the source reachable, or disable it, and run the command again".into(),
+            Self::NoSolution(_) => "hold the package whose update causes the conflict, and run the command again".into(),
             Self::PackagesLocked { .. } => "wait until it has ended, and run the command again".into(),
-            Self::Host(_) | Self::Node(_) | Self::Change(_) => return self.inner()?.help(),
+            Self::Host(_) | Self::Node(_) | Self::Change(_) | Self::Refresh(_) => return self.inner()?.help(),
             _ => "see on that host: journalctl --unit kubewright-patch. Fix the cause, and run the command again; or give up there: \
                   kubewright node patch --abort"
                 .into(),

@@ -1,13 +1,20 @@
-//! `node patch`: drains this node, installs the distribution's updates, reboots if that is needed, and uncordons it.
+//! `node patch`: drains this node, installs the distribution's updates, reboots or restarts the services that run replaced code, and
+//! uncordons it.
 //!
 //! [`begin`] checks and drains. A service does the rest, and says in a [`PatchNote`] how far it is.
 
+mod dnf;
 mod error;
+mod exclusions;
 mod note;
+mod outdated;
+mod processes;
 mod reboot;
+mod restarts;
 mod service;
 mod updates;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -21,6 +28,7 @@ use jiff::SignedDuration;
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::Outage;
 use kubeadm::actions::node::drain::{self, Drain, Losses};
+use kubeadm::actions::packages::refresh::KeyRenewal;
 use kubeadm::notes::progress::PatchProgress;
 use kubeadm::observed::this_node;
 use kubeadm::situation::{Operation, Permit};
@@ -31,6 +39,7 @@ use crate::node::NodeError;
 use crate::node::administrator;
 pub use error::PatchError;
 pub use note::{PatchNote, Stage};
+pub use outdated::{OutdatedProcess, OutdatedReason, OutdatedUnit};
 use reboot::RebootNeed;
 use service::SERVICE;
 pub use service::go_on;
@@ -49,7 +58,7 @@ pub struct Order {
     /// If it is empty, the distribution's updates.
     pub command: Vec<String>,
     pub reboot: Reboot,
-    /// Whether packages of container runtimes are updated too.
+    /// Whether packages of container runtimes are updated too, within their minor version.
     pub with_runtime: bool,
 }
 
@@ -78,12 +87,28 @@ pub struct Prospect {
     /// What the user should know before agreeing, and what could not be found out.
     #[serde(default)]
     pub remarks: Vec<String>,
+    /// What runs replaced code already, for example after unattended upgrades. Empty if the node reboots.
+    #[serde(default)]
+    pub outdated: Vec<OutdatedUnit>,
+}
+
+/// What a patch has left.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PatchOutcome {
+    /// The units that were restarted because they ran replaced code.
+    pub restarted: BTreeSet<String>,
+    /// What still runs replaced code.
+    pub outdated: Vec<OutdatedUnit>,
 }
 
 impl Prospect {
     /// A node without work is not drained.
     pub fn has_work(&self) -> bool {
-        self.is_unfinished || self.has_command || self.reboots || !self.updates.chosen.is_empty()
+        self.is_unfinished
+            || self.has_command
+            || self.reboots
+            || !self.updates.chosen.is_empty()
+            || self.outdated.iter().any(OutdatedUnit::is_due)
     }
 
     /// The work in a few words.
@@ -93,11 +118,14 @@ impl Prospect {
             [only] => Some(format!("update {}", only.name)),
             several => Some(format!("update {} packages", several.len())),
         };
+        let due: Vec<&str> =
+            self.outdated.iter().filter(|it| it.is_due()).map(|it| it.unit.as_str()).collect();
+        let restarts = (!due.is_empty()).then(|| format!("restart {}", due.join(", ")));
         let fixed = [(self.is_unfinished, "finish the earlier patch"), (self.has_command, "run the command")];
         let fixed = fixed.into_iter().filter(|(is_meant, _)| *is_meant).map(|(_, text)| text.into());
         let rest = [(self.updates.has_kernel(), "new kernel"), (self.reboots, "reboot")];
         let rest = rest.into_iter().filter(|(is_meant, _)| *is_meant).map(|(_, text)| text.into());
-        fixed.chain(packages).chain(rest).collect::<Vec<String>>().join(", ")
+        fixed.chain(packages).chain(rest).chain(restarts).collect::<Vec<String>>().join(", ")
     }
 }
 
@@ -112,13 +140,21 @@ pub async fn look(context: Context<'_>, order: &Order) -> Result<Prospect, Patch
     }
     Operation::Patch.check(context).await?;
     let has_command = !order.command.is_empty();
-    let updates = if has_command { Updates::default() } else { Updates::find(context, order.with_runtime)? };
+    let (updates, remark_on_key) = if has_command {
+        (Updates::default(), None)
+    } else {
+        Updates::find(context, order.with_runtime, KeyRenewal::Trial)?
+    };
     let failed = note.as_ref().filter(|note| matches!(note.progress.stage, Stage::Failed(_)));
     let is_damaged = note.is_none() && PatchNote::exists(context);
     let RebootNeed { is_owed, mut remarks } = RebootNeed::observe(host)?;
     let is_needed = updates.has_kernel() || is_owed || owes_reboot(context, failed)?;
+    remarks.extend(remark_on_key);
     remarks.extend(updates::remark_on_sources(host)?.filter(|_| !has_command));
     remarks.extend(updates.remark_on_runtime(host));
+    remarks.extend(updates.remarks_on_minor_versions().filter(|_| order.with_runtime));
+    let reboots = order.reboot.is_due(is_needed);
+    let outdated = if reboots { Vec::new() } else { restarts::observe(host)? };
     // Any update or command can ask for a reboot.
     if order.reboot.is_due(is_needed || has_command || !updates.chosen.is_empty()) {
         remarks.extend(
@@ -131,15 +167,17 @@ pub async fn look(context: Context<'_>, order: &Order) -> Result<Prospect, Patch
     // `node patch` leaves such a note after a reboot too, and updates may have come since.
     let is_done = failed.is_none()
         && updates.chosen.is_empty()
+        && !outdated.iter().any(OutdatedUnit::is_due)
         && (!is_owed || order.reboot == Reboot::Never)
         && note.as_ref().is_some_and(is_of_this_run);
     Ok(Prospect {
         updates,
         has_command,
-        reboots: order.reboot.is_due(is_needed),
+        reboots,
         is_unfinished: failed.is_some() || is_damaged,
         is_done,
         remarks,
+        outdated,
     })
 }
 
@@ -167,6 +205,7 @@ pub async fn begin(
             boot: service::boot_id(host)?,
             has_kernel: owes_reboot(context, earlier.as_ref())?,
             parameters: service::parameters(host),
+            restarted: BTreeSet::new(),
         };
         note.save(context)?;
     }
@@ -198,12 +237,13 @@ pub async fn follow(context: Context<'_>) -> Result<Stage, PatchError> {
     }
 }
 
-/// Forgets a patch that is done, so that the same order is a new one.
-pub fn forget(context: Context<'_>) -> Result<(), HostError> {
-    match PatchNote::load_if_intact(context)?.map(|note| note.progress.stage) {
-        Some(Stage::Done { .. }) => PatchNote::remove(context).map(drop),
-        _ => Ok(()),
-    }
+/// Says what a patch that is done has left, and forgets the patch, so that the same order is a new one.
+pub fn conclude(context: Context<'_>) -> Result<Option<PatchOutcome>, HostError> {
+    let is_done = |note: &PatchNote| matches!(note.progress.stage, Stage::Done { .. });
+    let Some(note) = PatchNote::load_if_intact(context)?.filter(is_done) else { return Ok(None) };
+    let outcome = PatchOutcome { restarted: note.restarted, outdated: restarts::observe(context.host)? };
+    PatchNote::remove(context)?;
+    Ok(Some(outcome))
 }
 
 /// Gives up this node's patch, and uncordons it. A control-plane node also ends the turn of a node that has not come back. Returns

@@ -1,5 +1,6 @@
 //! What a node remembers of a patch, over its reboot and until the run has ended.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use host::HostError;
@@ -24,6 +25,9 @@ pub struct PatchNote {
     pub(super) has_kernel: bool,
     /// The kernel parameters for Pods that were on before.
     pub(super) parameters: Vec<PathBuf>,
+    /// The units that ran replaced code. Each is noted before its restart.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) restarted: BTreeSet<String>,
 }
 
 impl PatchNote {

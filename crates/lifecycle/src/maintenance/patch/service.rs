@@ -14,13 +14,16 @@ use kubeadm::Context;
 use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
 use kubeadm::actions::node::drain;
+use kubeadm::actions::packages::refresh::KeyRenewal;
 use kubeadm::actions::unit::ResumingService;
 use kubeadm::observed::node_object::is_ready;
 use kubeadm::observed::this_node;
 use kubeadm::situation::{Operation, Permit, administrator};
 
 use super::reboot::RebootNeed;
-use super::{PatchError, PatchNote, RETURN_TIMEOUT, Reboot, Stage, Updates, client, updates};
+use super::{
+    OutdatedUnit, PatchError, PatchNote, RETURN_TIMEOUT, Reboot, Stage, Updates, client, restarts, updates,
+};
 
 pub(super) const SERVICE: ResumingService = ResumingService {
     unit: "kubewright-patch.service",
@@ -76,12 +79,14 @@ async fn carry_out(context: Context<'_>, note: &mut PatchNote) -> Result<(), Pat
         // Other nodes should not wait for their turn meanwhile.
         updates::wait_for_lock(context)?;
         Disruption::begin(context, &permit, &outage).await?.outlast().await;
-        let updated =
-            update(context, note).and_then(|()| Ok(note.has_kernel || RebootNeed::observe(host)?.is_owed));
-        if updated.as_ref().is_ok_and(|is_needed| note.order.reboot.is_due(*is_needed)) {
+        let reboots = update(context, note).and_then(|()| {
+            Ok(note.order.reboot.is_due(note.has_kernel || RebootNeed::observe(host)?.is_owed))
+        });
+        if matches!(reboots, Ok(true)) {
             // The other members may have changed meanwhile.
             return reboot(context, note, Disruption::begin(context, &permit, &outage).await?).await;
         }
+        let updated = reboots.and_then(|_| restart_outdated(context, note));
         if updated.is_err() {
             let _ = end_turn(context, &permit).await;
         }
@@ -121,10 +126,20 @@ fn update(context: Context<'_>, note: &mut PatchNote) -> Result<(), PatchError> 
             ended => Ok(ended?),
         };
     }
-    let updates = Updates::find(context, note.order.with_runtime)?;
+    let (updates, _) = Updates::find(context, note.order.with_runtime, KeyRenewal::Lasting)?;
     note.has_kernel |= updates.has_kernel();
     note.save(context)?;
     updates.install(context)
+}
+
+/// Restarts the services that run replaced code. The processes show what a resumed run still has to restart.
+fn restart_outdated(context: Context<'_>, note: &mut PatchNote) -> Result<(), PatchError> {
+    for outdated in restarts::observe(context.host)?.into_iter().filter(OutdatedUnit::is_due) {
+        note.restarted.insert(outdated.unit.clone());
+        note.save(context)?;
+        restarts::restart(context.host, &outdated.unit)?;
+    }
+    Ok(())
 }
 
 async fn reboot(
@@ -173,5 +188,38 @@ async fn require_return(context: Context<'_>, note: &PatchNote, node: &str) -> R
 impl Reboot {
     pub(super) fn is_due(self, is_needed: bool) -> bool {
         self == Self::Always || (self == Self::Auto && is_needed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use host::service::Query;
+    use kubeadm::testbed::fake_host::{FakeHost, output};
+    use kubeadm::testbed::{Testbed, stored};
+
+    use super::super::processes::tests::{LIBRARY, add_process};
+    use super::super::{OutdatedReason, conclude};
+    use super::*;
+
+    #[test]
+    fn a_patch_ends_with_what_it_has_restarted_and_what_is_still_outdated() {
+        let mut machine = FakeHost::ready();
+        machine.file("/var/lib/kubewright/patch.json", stored("patch/patch.json"));
+        for (id, unit) in [(7, "cron.service"), (8, "dbus.service")] {
+            add_process(&mut machine, id, "any", &format!("/system.slice/{unit}"), &[LIBRARY]);
+            machine.says(&format!("{:?}", Query::ServiceRestart(unit)), output(true, "LoadState=loaded\n"));
+        }
+        let testbed = Testbed::new(machine);
+        let ((outcome, again), _) = testbed.run(async |context| {
+            let load = || PatchNote::load(context).unwrap().unwrap();
+            restart_outdated(context, &mut load()).unwrap();
+            assert_eq!(conclude(context).unwrap(), None);
+            load().reach(context, Stage::Done { has_rebooted: false }).unwrap();
+            (conclude(context).unwrap().unwrap(), conclude(context).unwrap())
+        });
+        assert_eq!((Vec::from_iter(outcome.restarted), again), (vec!["cron.service".into()], None));
+        // No process of this machine ever ends, and the outcome does not trust the restart.
+        let reasons: Vec<_> = outcome.outdated.iter().map(|it| it.reason).collect();
+        assert_eq!(reasons, [OutdatedReason::Due, OutdatedReason::Disruptive]);
     }
 }

@@ -3,21 +3,19 @@
 use std::path::Path;
 
 use host::packages::{PackageAction, PackageManager};
-use host::service::Query;
 use host::{HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::packages::lock;
+use kubeadm::actions::packages::refresh::{KeyRenewal, RefreshError, refresh};
 use kubeadm::observed::containerd::{self, is_of_distribution};
 use kubeadm::observed::distribution::Distribution;
-use kubeadm::observed::packages::KUBERNETES;
+use kubeadm::observed::packages::{CRICTL, KUBERNETES};
 use serde::{Deserialize, Serialize};
 
-use super::PatchError;
+use super::{PatchError, dnf};
 use crate::machine::prepare::effect::apt_sources;
 use crate::node::NodeError;
 
-/// It comes with Kubernetes, as do all packages whose names begin with `kubernetes`.
-const CRICTL: &str = "cri-tools";
 const RUNTIMES: [&str; 9] = [
     "containerd",
     "containerd.io",
@@ -29,57 +27,147 @@ const RUNTIMES: [&str; 9] = [
     "docker-ce",
     "moby-engine",
 ];
+/// These only start containers, and get their fixes with new minor versions.
+const CONTAINER_STARTERS: [&str; 2] = ["runc", "crun"];
 const KERNELS: [&str; 2] = ["linux-image-", "kernel-core"];
 
 /// A package with a newer version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Update {
     pub name: String,
-    /// `None` if apt installs it for another one. dnf does not say.
+    /// `None` if apt installs it for another one. With dnf, it is only known for a container runtime.
     pub from: Option<String>,
     pub to: String,
+}
+
+impl Update {
+    /// The name without the minor version that Fedora puts into it: `kubernetes1.29-kubeadm`, `cri-o1.29`.
+    fn plain_name(&self) -> &str {
+        self.name.split_once("1.").map_or(self.name.as_str(), |(plain, _)| plain)
+    }
+
+    fn is_runtime(&self) -> bool {
+        RUNTIMES.contains(&self.plain_name())
+    }
+
+    /// Whether a container runtime would get another major or minor version, or one that is not understood.
+    fn crosses_minor_version(&self) -> bool {
+        let is_same =
+            |from: &String| minor_version(from).is_some_and(|it| Some(it) == minor_version(&self.to));
+        self.is_runtime()
+            && !CONTAINER_STARTERS.contains(&self.plain_name())
+            && !self.from.as_ref().is_none_or(is_same)
+    }
+
+    fn must_wait(&self, with_runtime: bool) -> bool {
+        let name = self.plain_name();
+        KUBERNETES.contains(&name)
+            || name.split('-').next() == Some("kubernetes")
+            || name == CRICTL
+            || if with_runtime { self.crosses_minor_version() } else { self.is_runtime() }
+    }
+
+    /// The argument with which apt leaves the package as it is, even if another update needs a newer one.
+    fn as_installed(&self) -> Option<String> {
+        Some(format!("{}={}", self.name, self.from.as_ref()?))
+    }
+}
+
+/// The first two numbers of a package's version, such as `1.7.24~ds1-6` or `5:28.1.1-1`.
+fn minor_version(version: &str) -> Option<(u64, u64)> {
+    let without_epoch = version.split_once(':').map_or(version, |(_, rest)| rest);
+    let mut numbers = without_epoch.split(|c: char| !c.is_ascii_digit()).map(|it| it.parse().ok());
+    numbers.next()?.zip(numbers.next()?)
 }
 
 /// What a patch installs, and what it leaves.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Updates {
     pub chosen: Vec<Update>,
-    /// Kubernetes, the runtime, what the administrator holds, and what would remove a package.
+    /// Kubernetes, the runtime, what the administrator holds, what needs one of these, and what would remove a package.
     pub held: Vec<Update>,
 }
 
 impl Updates {
-    /// Refreshes the index of packages, and reads it. Fails if a source cannot be read: it may have updates.
-    pub(super) fn find(context: Context<'_>, with_runtime: bool) -> Result<Self, PatchError> {
+    /// Refreshes the index of packages, reads it, and simulates the installation. Fails if a source cannot be read: it may have
+    /// updates. Also returns the remark on a key that has expired.
+    pub(super) fn find(
+        context: Context<'_>,
+        with_runtime: bool,
+        renewal: KeyRenewal,
+    ) -> Result<(Self, Option<String>), PatchError> {
         let (host, manager) = (context.host, manager(context.host)?);
         if manager == PackageManager::Apt && apt_sources(host).map_err(NodeError::from)?.is_empty() {
             return Err(PatchError::NoSources);
         }
-        run(context, PackageAction::RefreshAll).map_err(|error| match error {
-            PatchError::Host(source @ HostError::Failed { .. }) => PatchError::SourceUnread(source),
-            other => other,
+        let remark = refresh(context, manager, renewal).map_err(|error| match error {
+            RefreshError::Host(source @ HostError::Failed { .. }) => PatchError::SourceUnread(source),
+            RefreshError::Host(other) => locked(other),
+            named => PatchError::Refresh(named),
         })?;
-        let list = |with_held| {
-            let listed = run(context, PackageAction::ListUpdates { with_held })?;
-            Ok::<_, PatchError>(listed.lines().filter_map(|line| parse(manager, line)).collect::<Vec<_>>())
+        let updates = if manager == PackageManager::Apt {
+            Self::of_apt(|action| run(context, action), with_runtime)?
+        } else {
+            let all = run(context, PackageAction::ListUpdates { with_held: true, kept: &[] })?;
+            Self::of_dnf(host, &all, with_runtime)?
         };
-        let installable =
-            if manager == PackageManager::Apt { list(false)? } else { installable_by_dnf(host)? };
-        Ok(Self::choose(installable, list(true)?, with_runtime))
+        Ok((updates, remark))
+    }
+
+    fn of_apt(
+        apt: impl Fn(PackageAction<'_>) -> Result<String, PatchError>,
+        with_runtime: bool,
+    ) -> Result<Self, PatchError> {
+        let list = |with_held, kept: &[String]| {
+            apt(PackageAction::ListUpdates { with_held, kept })
+                .map(|text| parse_all(PackageManager::Apt, &text))
+        };
+        let offered = list(false, &[])?;
+        let kept: Vec<String> =
+            offered.iter().filter(|it| it.must_wait(with_runtime)).filter_map(Update::as_installed).collect();
+        let installable = if kept.is_empty() { offered } else { list(false, &kept)? };
+        let updates = Self::choose(installable, list(true, &[])?, with_runtime);
+        if !updates.chosen.is_empty() {
+            apt(PackageAction::SimulateUpdate(&updates.words(PackageManager::Apt))).map_err(|error| {
+                match error {
+                    PatchError::Host(source @ HostError::Failed { .. }) => PatchError::NoSolution(source),
+                    other => other,
+                }
+            })?;
+        }
+        Ok(updates)
+    }
+
+    /// `listed` is dnf's list of all updates.
+    fn of_dnf(host: &dyn Observe, listed: &str, with_runtime: bool) -> Result<Self, PatchError> {
+        let (mut installable, mut all) = (dnf::installable(host)?, parse_all(PackageManager::Dnf, listed));
+        for update in installable.iter_mut().chain(&mut all).filter(|it| with_runtime && it.is_runtime()) {
+            update.from = Some(dnf::installed_version(host, &update.name)?);
+        }
+        let tried = Self::choose(installable, all.clone(), with_runtime);
+        if tried.chosen.is_empty() {
+            return Ok(tried);
+        }
+        let skipped =
+            dnf::skipped(host, &tried.words(PackageManager::Dnf)).map_err(PatchError::NoSolution)?;
+        let solvable = tried.chosen.into_iter().filter(|it| !skipped.contains(&it.name)).collect();
+        Ok(Self::choose(solvable, all, with_runtime))
     }
 
     fn choose(mut chosen: Vec<Update>, mut held: Vec<Update>, with_runtime: bool) -> Self {
-        let stays = |name: &str| {
-            // Fedora puts the minor version into the names: `kubernetes1.29-kubeadm`, `cri-o1.29`.
-            let name = name.split_once("1.").map_or(name, |(plain, _)| plain);
-            KUBERNETES.contains(&name)
-                || name.split('-').next() == Some("kubernetes")
-                || name == CRICTL
-                || (!with_runtime && RUNTIMES.contains(&name))
-        };
-        chosen.retain(|update| !stays(&update.name));
+        chosen.retain(|update| !update.must_wait(with_runtime));
         held.retain(|update| chosen.iter().all(|other| other.name != update.name));
         Self { chosen, held }
+    }
+
+    /// The arguments that install the chosen updates. The held ones are named too, so that they are not updated as dependencies.
+    fn words(&self, manager: PackageManager) -> Vec<String> {
+        if manager == PackageManager::Apt {
+            let newer = self.chosen.iter().filter(|it| it.from.is_some()).map(|it| it.name.clone());
+            return newer.chain(self.held.iter().filter_map(Update::as_installed)).collect();
+        }
+        let excluded = self.held.iter().map(|it| format!("--exclude={}", it.name));
+        self.chosen.iter().map(|it| it.name.clone()).chain(excluded).collect()
     }
 
     pub fn has_kernel(&self) -> bool {
@@ -88,7 +176,7 @@ impl Updates {
 
     /// Says if the updates of a container runtime change nothing, because its service starts another program.
     pub(super) fn remark_on_runtime(&self, host: &dyn Observe) -> Option<String> {
-        self.chosen.iter().find(|update| RUNTIMES.contains(&update.name.as_str()))?;
+        self.chosen.iter().find(|update| update.is_runtime())?;
         let (program, _) = containerd::installed(host).filter(|(program, _)| !is_of_distribution(program))?;
         Some(format!(
             "{} comes from no package, and stays; to upgrade it and runc: kubewright node runtime upgrade",
@@ -96,19 +184,23 @@ impl Updates {
         ))
     }
 
+    /// Says which updates of container runtimes `--runtime` does not bring, and what does.
+    pub(super) fn remarks_on_minor_versions(&self) -> impl Iterator<Item = String> {
+        self.held.iter().filter(|it| it.crosses_minor_version()).map(|Update { name, to, .. }| {
+            let way = if name.starts_with(containerd::NAME) {
+                "kubewright node runtime upgrade, or containerdVersion in the cluster file"
+            } else {
+                "name your package manager's command after two dashes"
+            };
+            format!("{name} {to} is another minor version, which a patch never installs; to upgrade: {way}")
+        })
+    }
+
     /// Also completes what an earlier run has left half installed.
     pub(super) fn install(&self, context: Context<'_>) -> Result<(), PatchError> {
-        let is_apt = manager(context.host)? == PackageManager::Apt;
-        let newer = self.chosen.iter().filter(|it| it.from.is_some() || !is_apt).map(|it| it.name.clone());
-        // Named in this way, they are not updated as dependencies either.
-        let kept = self.held.iter().filter_map(|it| match &it.from {
-            Some(version) => Some(format!("{}={version}", it.name)),
-            None => (!is_apt).then(|| format!("--exclude={}", it.name)),
-        });
-        let words: Vec<String> = newer.chain(kept).collect();
         run(context, PackageAction::Complete)?;
         if !self.chosen.is_empty() {
-            run(context, PackageAction::Update(&words))?;
+            run(context, PackageAction::Update(&self.words(manager(context.host)?)))?;
         }
         Ok(())
     }
@@ -137,37 +229,13 @@ fn locked(error: HostError) -> PatchError {
     }
 }
 
-/// Only `check-update` leaves out what the plugin versionlock holds.
-fn installable_by_dnf(host: &dyn Observe) -> Result<Vec<Update>, HostError> {
-    const HAS_UPDATES: i32 = 100;
-    let answer = host.query(Query::DnfUpdates)?;
-    if answer.success || answer.code == Some(HAS_UPDATES) {
-        return Ok(parse_checked(&answer.stdout));
-    }
-    Err(HostError::Failed {
-        command: "dnf check-update".into(),
-        status: answer.status,
-        stderr: answer.stderr.trim().into(),
-    })
-}
-
-/// `check-update` prints `NAME.ARCHITECTURE VERSION REPOSITORY`, in two lines if the name is long. A second table lists the
-/// packages that take the place of others.
-fn parse_checked(text: &str) -> Vec<Update> {
-    let words: Vec<&str> = text.split_whitespace().take_while(|word| *word != "Obsoleting").collect();
-    let update = |pair: &[&str]| {
-        let [package, version] = pair else { return None };
-        let (name, _) = package
-            .rsplit_once('.')
-            .filter(|_| version.starts_with(|c: char| c.is_ascii_digit()) && version.contains('-'))?;
-        Some(Update { name: name.into(), from: None, to: (*version).into() })
-    };
-    words.windows(2).filter_map(update).collect()
-}
-
 pub(super) fn manager(host: &dyn Observe) -> Result<PackageManager, PatchError> {
     let is_known = |it: &PackageManager| matches!(it, PackageManager::Apt | PackageManager::Dnf);
     PackageManager::found(host).into_iter().find(is_known).ok_or(PatchError::NoManager)
+}
+
+fn parse_all(manager: PackageManager, text: &str) -> Vec<Update> {
+    text.lines().filter_map(|line| parse(manager, line)).collect()
 }
 
 /// apt prints `Inst NAME [FROM] (TO ORIGIN [ARCHITECTURE])`, and dnf the two fields that it is asked for.
@@ -184,6 +252,9 @@ fn parse(manager: PackageManager, line: &str) -> Option<Update> {
 
 #[cfg(test)]
 mod tests {
+    use host::service::Query;
+    use kubeadm::testbed::fake_host::{FakeHost, exited};
+
     use super::*;
 
     const FREE: &str = "Reading package lists...\n\
@@ -194,11 +265,86 @@ mod tests {
         Conf libc6 (2.36-9+deb12u1 Debian:12.1/stable [amd64])\n";
     const HELD: &str = "Inst nginx [1.22.1-9] (1.22.1-9+deb12u1 Debian:12.2/stable [amd64])\n";
 
+    fn names(all: &[Update]) -> String {
+        all.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn a_runtime_stays_on_its_minor_version() {
+        for (name, from, to, advice) in [
+            ("containerd", "1.7.24-0ubuntu1~24.04.2", "1.7.28-0ubuntu1~24.04.1", None),
+            ("containerd", "1.7.28-0ubuntu1~24.04.1", "2.2.1-0ubuntu1~24.04.1", Some("node runtime upgrade")),
+            (
+                "containerd.io",
+                "2.2.1-1~debian.12~bookworm",
+                "2.3.9-1~debian.12~bookworm",
+                Some("containerdVersion"),
+            ),
+            ("containerd", "snapshot", "snapshot2", Some("node runtime upgrade")),
+            ("docker-ce", "5:28.1.0-1", "5:28.1.1-1", None),
+            ("cri-o", "1.35.2-1.1", "1.36.0-1.1", Some("after two dashes")),
+            ("runc", "1.1.12-0ubuntu3", "1.3.3-0ubuntu1", None),
+        ] {
+            let offered = vec![Update { name: name.into(), from: Some(from.into()), to: to.into() }];
+            let updates = Updates::choose(offered.clone(), offered, true);
+            let remarks: String = updates.remarks_on_minor_versions().collect();
+            assert_eq!(
+                (updates.chosen.is_empty(), !remarks.is_empty()),
+                (advice.is_some(), advice.is_some()),
+                "{to}"
+            );
+            assert!(remarks.contains(advice.unwrap_or_default()), "{remarks}");
+        }
+    }
+
+    #[test]
+    fn apt_holds_back_what_needs_a_newer_runtime_and_simulates_the_rest() {
+        const OTHER: &str = "Inst other [1] (2 localhost [all])\n";
+        let find = |has_solution: bool| {
+            let apt = |action: PackageAction<'_>| match action {
+                PackageAction::ListUpdates { kept: [], .. } => Ok(format!(
+                    "Inst crun [1] (2 localhost [all])\nInst needy [1] (2 localhost [all])\n{OTHER}"
+                )),
+                PackageAction::ListUpdates { kept, .. } if kept == ["crun=1"] => Ok(OTHER.into()),
+                PackageAction::SimulateUpdate(words)
+                    if has_solution && words == ["other", "crun=1", "needy=1"] =>
+                {
+                    Ok(OTHER.into())
+                }
+                _ => {
+                    let (command, status) = ("apt-get".into(), "exit status 100".into());
+                    Err(HostError::Failed { command, status, stderr: String::new() }.into())
+                }
+            };
+            Updates::of_apt(apt, false)
+        };
+        let updates = find(true).unwrap();
+        assert_eq!([names(&updates.chosen), names(&updates.held)], ["other", "crun needy"]);
+        assert!(matches!(find(false), Err(PatchError::NoSolution(_))));
+    }
+
+    #[test]
+    fn dnf_holds_back_what_needs_another_minor_version_of_the_runtime() {
+        let find = |tried: &str| {
+            let words = ["needy", "other", "--exclude=containerd.io"].map(String::from);
+            let checked = "containerd.io.x86_64 2.2.1-1 t\nneedy.noarch 2-1 t\nother.noarch 2-1 t\n";
+            let mut host = FakeHost::ready();
+            host.says("DnfUpdates", exited(100, checked))
+                .says(r#"RpmPackages(["containerd.io"])"#, exited(0, "containerd.io\t1.7.28\n"))
+                .says(&format!("{:?}", Query::DnfUpgradeTrial(&words)), exited(1, tried));
+            Updates::of_dnf(&host, "containerd.io\t2.2.1-1\nneedy\t2-1\nother\t2-1\n", true)
+        };
+        let table = "Upgrading:\n other  noarch  2-1 t  5.4 k\nSkipping packages with broken dependencies:\n \
+            needy  noarch  2-1 t  5.4 k\n\nTransaction Summary\n";
+        let updates = find(table).unwrap();
+        assert_eq!([names(&updates.chosen), names(&updates.held)], ["other", "containerd.io needy"]);
+        assert_eq!(updates.remarks_on_minor_versions().count(), 1);
+        assert!(matches!(find(""), Err(PatchError::NoSolution(_))));
+    }
+
     #[test]
     fn kubernetes_the_runtime_and_held_packages_wait() {
-        let read =
-            |text: &str| text.lines().filter_map(|line| parse(PackageManager::Apt, line)).collect::<Vec<_>>();
-        let names = |all: &[Update]| all.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(" ");
+        let read = |text: &str| parse_all(PackageManager::Apt, text);
         let choose = |with_runtime| Updates::choose(read(FREE), read(&format!("{FREE}{HELD}")), with_runtime);
         let usual = choose(false);
         assert_eq!(names(&usual.chosen), "libc6 linux-image-6.1.0-13-amd64");
@@ -217,7 +363,7 @@ mod tests {
             a-very-long-name-that-dnf-wraps.noarch\n    2:1.2-3.el9  baseos\nObsoleting Packages\nnew.noarch  2-1  baseos\n";
         let all = ["kernel-core\t2-1", "a-very-long-name-that-dnf-wraps\t2:1.2-3.el9"];
         let all = all.iter().filter_map(|line| parse(PackageManager::Dnf, line)).collect();
-        let updates = Updates::choose(parse_checked(checked), all, false);
+        let updates = Updates::choose(dnf::parse_checked(checked), all, false);
         let names =
             |all: &[Update]| all.iter().map(|it| format!("{} {}", it.name, it.to)).collect::<Vec<_>>();
         assert_eq!(names(&updates.chosen), ["a-very-long-name-that-dnf-wraps 2:1.2-3.el9"]);
