@@ -181,6 +181,14 @@ pub enum FleetError {
         /// The object and its trouble, or Helm's error.
         reason: String,
     },
+    /// The cloud controller manager of the field `manifests` has not initialized all nodes in time.
+    #[error("nodes still wait for the cloud controller manager: {reason}")]
+    Uninitialized {
+        /// The controller's workload, the nodes, and the state of its Pods.
+        reason: String,
+        /// The command that prints the controller's log.
+        log_command: String,
+    },
     /// New settings of kube-proxy have failed on the node that tried them.
     #[error("the new settings of kube-proxy do not work on {node}: {reason}")]
     Trial {
@@ -296,6 +304,7 @@ impl Explain for FleetError {
             Self::Stale { .. } => "cluster.stale",
             Self::Unfit { .. } => "cluster.unfit",
             Self::Manifests { .. } | Self::Entry { .. } => "cluster.manifests",
+            Self::Uninitialized { .. } => "cluster.cloud-controller",
             Self::Trial { .. } => "cluster.kube-proxy",
             Self::NotWorking { .. } => "cluster.not-working",
             Self::Refused { code, .. } => code.0,
@@ -317,6 +326,11 @@ impl Explain for FleetError {
                 "correct the entries; without the field manifests, `apply` changes only the hosts".into()
             }
             Self::Entry { .. } => "fix the cause, and run the command again: it resumes at this entry".into(),
+            Self::Uninitialized { log_command, .. } => {
+                format!(
+                    "fix the cause, and apply the file again; the controller's log may name it: {log_command}"
+                )
+            }
             Self::Trial { .. } => {
                 "correct the KubeProxyConfiguration in the file, and run the command again".into()
             }

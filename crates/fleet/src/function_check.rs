@@ -154,14 +154,25 @@ impl Fleet<'_> {
         before: &FormerFunction,
         on_event: &(dyn Fn(&str, HostEvent<'_>) + Sync),
     ) -> Result<ClusterFunction, FleetError> {
+        self.require_function_of(member, (&self.present_nodes(), "all nodes"), before, on_event)
+    }
+
+    /// Like [`Self::require_function`], for these nodes, which the text describes.
+    pub(crate) fn require_function_of(
+        &self,
+        member: &str,
+        (names, description): (&[&str], &str),
+        before: &FormerFunction,
+        on_event: &(dyn Fn(&str, HostEvent<'_>) + Sync),
+    ) -> Result<ClusterFunction, FleetError> {
         let unconnected = || FleetError::unfit(member, "it is not connected", None);
         let member = self.connections.get(member).ok_or_else(unconnected)?;
-        on_event(&member.name, HostEvent::Batch(&format!("{CHECKING} on all nodes")));
+        on_event(&member.name, HostEvent::Batch(&format!("{CHECKING} on {description}")));
         let check = |node: &&Connection| {
             let on_event = |event: &Value| on_event(&node.name, HostEvent::Event(event));
             before.check(member, node, RECOVERY_TIMEOUT, &on_event)
         };
-        let nodes = self.connected(&self.present_nodes());
+        let nodes = self.connected(names);
         let checked = in_parallel(&nodes, PARALLEL_STEPS, check);
         // Only in a cluster without a Pod network is it normal that a node is not Ready.
         let has_network = checked.iter().any(|(report, _)| report.has_started_pod());

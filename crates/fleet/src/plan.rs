@@ -30,7 +30,7 @@ use crate::drain::DrainOutlook;
 use crate::drift::{Difference, Kind};
 use crate::etcd_members::EtcdMembers;
 use crate::file::{ClusterFile, HostSpec, Role};
-use crate::manifests::ManifestChanges;
+use crate::manifests::{Initialization, ManifestChanges};
 use crate::off_workers::OffWorker;
 pub use crate::step::{Action, Step};
 pub use backups::{other_cluster, target, twin_of};
@@ -141,6 +141,9 @@ pub struct Plan {
     /// The field values that the cluster records as last applied after the steps.
     #[serde(skip)]
     pub remembered: BTreeMap<String, String>,
+    /// The nodes that the run waits for, until the file's cloud controller manager has initialized them.
+    #[serde(skip)]
+    pub initialization: Option<Initialization>,
     /// What the drains would meet.
     #[serde(skip)]
     pub drains: DrainOutlook,
@@ -394,6 +397,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let plan = Plan {
         replaced: seen.nodes.iter().filter(is_replaced).map(|node| node.name.clone()).collect(),
         patch: None,
+        initialization: Initialization::of(file, seen, &steps),
         drains: DrainOutlook::default(),
         takes_over: false,
         other_key: None,

@@ -4,6 +4,7 @@ use super::{Convergence, Operator};
 use crate::FleetError;
 use crate::file::ClusterFile;
 use crate::hosts::{Arrival, Fleet};
+use crate::manifests::Initialization;
 use crate::plan::{Action, FleetState, Plan, plan, runtime_warnings};
 
 impl<O: Operator> Convergence<'_, O> {
@@ -46,6 +47,7 @@ impl<O: Operator> Convergence<'_, O> {
         self.warn(file.size_warnings(running, plan.unlisted.len()));
         self.warn(runtime_warnings(file, &seen));
         self.warn(seen.manifests.warnings());
+        self.warn(Initialization::warnings(file, &plan));
         Ok((fleet, seen, plan))
     }
 }

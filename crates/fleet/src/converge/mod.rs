@@ -127,6 +127,10 @@ impl<O: Operator> Convergence<'_, O> {
         let holder = self.operator.holder();
         if shown.steps.is_empty() {
             self.catch_up(&fleet, &seen, &shown, agreement.scope, &holder)?;
+            if shown.initialization.is_some() {
+                let _hold = fleet.hold(&seen, &holder)?;
+                self.await_initialization(&fleet, &shown, &story)?;
+            }
             return Ok((self.operator.end(story, &shown, &[]), seen));
         }
         let supplies = self.prepare(&fleet, &seen, &shown, &agreement.consent)?;
@@ -152,7 +156,20 @@ impl<O: Operator> Convergence<'_, O> {
         fleet.remember(&seen, &current)?;
         end_restore(&fleet, &seen, &current, agreement.scope)?;
         self.check_unchecked(&fleet, &current, &self.observe_unchecked(&fleet, &current, agreement.scope))?;
+        self.await_initialization(&fleet, &current, &story)?;
         Ok((self.operator.end(story, &current, &done), seen))
+    }
+
+    /// Fails unless the nodes that need the file's cloud controller manager come to work. The hosts must be locked.
+    fn await_initialization(
+        &self,
+        fleet: &Fleet<'_>,
+        plan: &Plan,
+        story: &O::Story,
+    ) -> Result<(), FleetError> {
+        let member = founder(&plan.steps).or(plan.member.as_deref());
+        let Some((initialization, member)) = plan.initialization.as_ref().zip(member) else { return Ok(()) };
+        self.operator.follow(story, |on_event| fleet.require_initialized(member, initialization, on_event))
     }
 
     /// Does all that can refuse a plan without a lock, so that nothing of it stops the run halfway. Downloads follow the prompt.

@@ -90,7 +90,11 @@ impl Scope {
 
 fn is_of_arrival(plan: &Plan, step: &Step) -> bool {
     let equips_node = OF_NEW_NODES.contains(&step.action) || step.action.is_of_feature();
-    ARRIVAL.contains(&step.action) || (equips_node && plan.creates_node(&step.host))
+    // A run that was interrupted before the cloud controller manager worked has left its nodes unfinished.
+    let is_new = plan.creates_node(&step.host)
+        || plan.initialization.as_ref().is_some_and(|it| it.concerns(&step.host));
+    let is_only_awaited = step.action == Action::ApplyManifests && step.changes.is_empty();
+    ARRIVAL.contains(&step.action) || (equips_node && is_new) || is_only_awaited
 }
 
 /// Whether the user has agreed to the plan of a stage.
@@ -131,7 +135,9 @@ impl Agreement<'_> {
                 let is_other = |remark: &Remark| remark.help != Condition::ClusterRestore.advice();
                 plan.situations.values_mut().for_each(|summary| summary.unfinished.retain(is_other));
             }
-            Scope::File | Scope::Arriving | Scope::Leaving(_) => {}
+            // A node that waits must not keep the machines of others from being deleted.
+            Scope::Leaving(_) => plan.initialization = None,
+            Scope::File | Scope::Arriving => {}
         }
         plan
     }

@@ -24,13 +24,26 @@ pub(super) struct EntryRun<'a> {
     pub site: Site<'a>,
     pub name: &'a str,
     pub timeout: Duration,
+    /// The nodes still wait for their cloud controller manager, so Pods are not awaited, and the entry stays unfinished.
+    pub is_early: bool,
 }
 
 impl Fleet<'_> {
     /// Applies an entry, and waits until its objects are ready.
     pub(crate) fn apply_manifests(&self, site: Site<'_>, name: &str) -> Result<(), FleetError> {
-        let Some(entry) = self.manifest_entry(name) else { return Ok(()) };
-        let run = EntryRun::start(site, name, Some(entry));
+        self.apply_entry(EntryRun::start(site, name, self.manifest_entry(name)))
+    }
+
+    /// Applies an entry whose Pods may be unable to run yet. [`Self::apply_manifests`] finishes it, as it does after a killed run.
+    pub(crate) fn apply_early(&self, site: Site<'_>, name: &str) -> Result<(), FleetError> {
+        self.apply_entry(EntryRun {
+            is_early: true,
+            ..EntryRun::start(site, name, self.manifest_entry(name))
+        })
+    }
+
+    fn apply_entry(&self, run: EntryRun<'_>) -> Result<(), FleetError> {
+        let Some(entry) = self.manifest_entry(run.name) else { return Ok(()) };
         match &entry.chart {
             Some(chart) => run.deploy(entry, chart, &self.file.kubernetes_version),
             None => run.apply_objects(entry),
@@ -67,7 +80,7 @@ impl Fleet<'_> {
         run.remove(order)
     }
 
-    fn manifest_entry(&self, name: &str) -> Option<&ManifestEntry> {
+    pub(crate) fn manifest_entry(&self, name: &str) -> Option<&ManifestEntry> {
         self.file.manifest_entries()?.iter().find(|entry| entry.name == name)
     }
 }
@@ -75,7 +88,16 @@ impl Fleet<'_> {
 impl<'a> EntryRun<'a> {
     fn start(site: Site<'a>, name: &'a str, entry: Option<&ManifestEntry>) -> Self {
         site.begin(name);
-        Self { site, name, timeout: ManifestEntry::timeout_of(entry) }
+        Self { site, name, timeout: ManifestEntry::timeout_of(entry), is_early: false }
+    }
+
+    /// Those objects of an entry that this run checks. Later entries need the kinds of CRDs, also with `wait: false`.
+    pub(super) fn awaited(&self, entry: &ManifestEntry, objects: &[ObjectId]) -> Vec<ObjectId> {
+        objects
+            .iter()
+            .filter(|id| entry.waits() && !self.is_early || id.kind == DEFINITION)
+            .cloned()
+            .collect()
     }
 
     fn apply_objects(&self, entry: &ManifestEntry) -> Result<(), FleetError> {
@@ -84,8 +106,11 @@ impl<'a> EntryRun<'a> {
             entry.objects().iter().filter(|object| !has_run(&record, object)).cloned().collect();
         // A Job that deletes itself could vanish before its failure is seen, so it gets that setting last.
         let applied = self.apply_all(entry, &Vec::from_iter(due.iter().cloned().map(without_expiry)))?;
-        let request = CheckReadiness(entry.awaited(&applied));
+        let request = CheckReadiness(self.awaited(entry, &applied));
         self.wait(|| self.site.connection.query(&request))?;
+        if self.is_early {
+            return Ok(());
+        }
         self.apply_all(
             entry,
             &Vec::from_iter(due.into_iter().filter(|object| digest_of_job(object).is_some())),
@@ -152,11 +177,6 @@ impl<'a> EntryRun<'a> {
 }
 
 impl ManifestEntry {
-    /// Those objects of this entry that a run checks. Later entries need the kinds of CRDs, also with `wait: false`.
-    pub(super) fn awaited(&self, objects: &[ObjectId]) -> Vec<ObjectId> {
-        objects.iter().filter(|id| self.waits() || id.kind == DEFINITION).cloned().collect()
-    }
-
     /// Objects of this entry, with the namespace of those that name none.
     pub(super) fn with_namespace(&self, objects: &[Value]) -> Objects {
         Objects { all: objects.to_vec(), namespace: self.namespace().into(), is_of_release: false }

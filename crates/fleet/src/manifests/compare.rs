@@ -12,6 +12,7 @@ use lifecycle::addons::requests::ObserveWorkloadHold;
 use lifecycle::settings::own_settings::Altered;
 use serde_json::Value;
 
+use super::cloud_controller::ControllerSearch;
 use super::dropped::Dropped;
 use super::helm::Release;
 use super::jobs::{has_run, must_run_again, repeated_jobs};
@@ -37,6 +38,7 @@ pub(super) struct Comparison<'a> {
     pub kinds: ProvidedKinds,
     /// The entries that the cluster rejects for now, and that no earlier step could cure.
     pub blocked: BTreeSet<String>,
+    controller: ControllerSearch,
     pub changes: ManifestChanges,
 }
 
@@ -57,13 +59,15 @@ impl ManifestChanges {
             provided: BTreeSet::new(),
             kinds: ProvidedKinds::default(),
             blocked: BTreeSet::new(),
+            controller: ControllerSearch::default(),
             changes: Self::default(),
         };
         entries
             .iter()
             .filter(|entry| entry.state == State::Present)
             .try_for_each(|entry| comparison.entry(entry))?;
-        let Comparison { inventory, wanted, blocked, mut changes, .. } = comparison;
+        let Comparison { inventory, wanted, blocked, controller, mut changes, .. } = comparison;
+        changes.cloud_controller = controller.found;
         let Some(member) = member else { return Ok(changes) };
         let (wanted, mut deleted) = (wanted.into_keys().collect(), BTreeSet::new());
         for record in inventory.entries.iter().rev() {
@@ -204,6 +208,7 @@ impl<'a> Comparison<'a> {
             }
         }
         self.provide(objects);
+        self.controller.add(entry, objects);
     }
 
     /// Whether one of the entries so far has this object.
@@ -214,12 +219,16 @@ impl<'a> Comparison<'a> {
     /// Notes the namespaces and kinds that these objects add to the cluster.
     pub fn provide(&mut self, objects: &[Value]) {
         self.kinds.add(objects);
-        let provided = |object: &Value| match object["kind"].as_str()? {
-            "Namespace" => object["metadata"]["name"].as_str().map(str::to_owned),
-            DEFINITION | "APIService" => object["spec"]["group"].as_str().map(str::to_owned),
-            _ => None,
-        };
-        self.provided.extend(objects.iter().filter_map(provided));
+        self.provided.extend(objects.iter().filter_map(provided_by));
+    }
+}
+
+/// The namespace or the API group that an object adds to the cluster.
+pub(super) fn provided_by(object: &Value) -> Option<String> {
+    match object["kind"].as_str()? {
+        "Namespace" => object["metadata"]["name"].as_str().map(str::to_owned),
+        DEFINITION | "APIService" => object["spec"]["group"].as_str().map(str::to_owned),
+        _ => None,
     }
 }
 

@@ -49,9 +49,9 @@ impl EntryRun<'_> {
             self.restore(as_stored(release, &objects, jobs))?;
         }
         let all = member.identify(&objects, release.namespace)?;
-        let request = CheckReleaseReadiness(entry.awaited(&all));
+        let request = CheckReleaseReadiness(self.awaited(entry, &all));
         self.wait(|| member.query(&request))?;
-        record(Some(all.into_iter().collect()), false)
+        if self.is_early { Ok(()) } else { record(Some(all.into_iter().collect()), false) }
     }
 
     /// Uninstalls a release. Its objects may still exist afterwards.

@@ -5,6 +5,7 @@
 //! Each entry is one step, and `helm` reaches the API server through `cluster relay`.
 
 mod apply;
+mod cloud_controller;
 mod compare;
 mod compare_chart;
 mod definitions;
@@ -12,6 +13,7 @@ mod deploy;
 mod dropped;
 mod helm;
 mod images;
+mod initialization;
 mod jobs;
 mod provided_kinds;
 mod release_edits;
@@ -29,7 +31,9 @@ use crate::connection::Connection;
 use crate::drift::Difference;
 use crate::file::{ManifestEntry, State};
 use crate::plan::{Action, Note};
+pub use cloud_controller::CloudController;
 use helm::Release;
+pub use initialization::Initialization;
 
 /// How the cluster differs from the field `manifests`.
 #[derive(Clone, Debug, Default)]
@@ -46,6 +50,8 @@ pub struct ManifestChanges {
     pub doubts: Vec<Fault>,
     /// Failed dry runs that the changes of earlier entries may cure.
     pub curable: Vec<Fault>,
+    /// The cloud controller manager, if an entry has one.
+    pub cloud_controller: Option<CloudController>,
 }
 
 impl ManifestChanges {

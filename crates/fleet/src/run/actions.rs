@@ -36,6 +36,7 @@ impl Run<'_> {
             (Action::SetArguments, _) => fleet.set_arguments(site),
             (Action::ApplyNetwork, _) => fleet.apply_network(site),
             (Action::ApplyManifests, _) => {
+                fleet.start_cloud_controller(site, self.order.plan, step)?;
                 fleet.apply_manifests(site, step.entry.as_deref().unwrap_or_default())
             }
             (Action::RemoveManifests, _) => {

@@ -16,6 +16,11 @@ pub(super) const CUSTOMIZED: &str = "kubewright.dev/customized";
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Agent<'a>(&'a Value);
 
+/// Whether an object is the DaemonSet of a network plugin.
+pub fn is_plugin(object: &Value) -> bool {
+    object["kind"] == "DaemonSet" && Agent::of(object).is_some()
+}
+
 impl<'a> Agent<'a> {
     pub fn of(daemon_set: &'a Value) -> Option<Self> {
         let agent = Self(daemon_set);

@@ -22,7 +22,7 @@ use super::ranges::PodRanges;
 use super::source::{LoadedManifest, Source};
 use super::status::{NetworkStatus, agents, plugin};
 use super::windows::{self, Installed, WindowsRequest};
-use super::{Rollout, cluster_configuration, configurations, former_flannel, open, variant, wait};
+use super::{Rollout, cluster_configuration, configurations, former_flannel, open, variant, wait_for_plugin};
 use crate::config::object_file::fields_at;
 use crate::context::event::NetworkNotice;
 use crate::context::question::{Question, confirm};
@@ -103,7 +103,7 @@ pub async fn apply(
         .filter(|it| request.keeps_version && it.path() == agent.path() && it.version() != agent.version())
     {
         let title = earlier.title_with_version();
-        let status = wait(context, &client, &title, request.limit, Rollout::Watched).await?;
+        let status = wait_for_plugin(context, &client, &title, request.limit, Rollout::Watched).await?;
         return Ok(Applied::Done { title, change: Change::Nothing, status, windows_image: None });
     }
     // With a manifest of their own and `--force`, users can take a network over from Helm.
@@ -183,7 +183,7 @@ pub async fn apply(
         context.tell(Event::Notice(NetworkNotice::Applying { title: title.clone(), range }.into()));
         applier.apply(switching.as_mut().unwrap_or(&mut manifest), deadline()).await?;
     }
-    let status = wait(context, &client, &title, request.limit, Rollout::Driven).await;
+    let status = wait_for_plugin(context, &client, &title, request.limit, Rollout::Driven).await;
     if switching.is_some() {
         // Later updates replace one Pod at a time again, also if the network does not work yet.
         applier.apply(&mut manifest, deadline()).await?;

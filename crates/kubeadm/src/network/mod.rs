@@ -33,12 +33,12 @@ use std::time::Duration;
 use cluster::api::internal::{ClusterConfiguration, Timeouts};
 use cluster::kube::{ApiError, Client, Connection, Deadline, Patience, Poll};
 
-use crate::Context;
 use crate::actions::cluster::stalled_rollout::continue_rollout;
 use crate::config::load;
 use crate::config::stored_config::StoredMaps;
+use crate::{Context, Event};
 
-pub use agent::HELM_RELEASE;
+pub use agent::{HELM_RELEASE, is_plugin};
 pub use apply::{Applied, ApplyRequest, Change, apply, require};
 pub use configurations::{first as configuration, is_set_up};
 pub use error::NetworkError;
@@ -49,8 +49,8 @@ pub use policies::NetworkPolicies;
 pub use ranges::choose as choose_range;
 pub use source::{BUNDLED_MANIFESTS, Source};
 pub use status::{
-    AgentPod, Dns, Kubelet, NetworkStatus, NodeStatus, Plugin, agents, has_failed, observe, observe_with,
-    reason as trouble,
+    AgentPod, Dns, Initialization, Kubelet, NetworkStatus, NodeStatus, Plugin, agents, has_failed, observe,
+    observe_with, reason as trouble,
 };
 pub use traffic::Traffic;
 pub use variant::{follow_endpoint, running_choice};
@@ -88,7 +88,7 @@ pub async fn status(
     let found = if patience.is_zero() {
         status::observe(&client).await?
     } else {
-        wait(context, &client, "the network", patience, Rollout::Watched).await?
+        wait(context, &client, "the network", patience, Rollout::Watched, NetworkStatus::obstacle).await?
     };
     let mut for_windows = Vec::new();
     if let Some((namespace, _)) = found.plugin.as_ref().and_then(|plugin| plugin.daemon_set.split_once('/')) {
@@ -137,19 +137,36 @@ async fn observe_rollout(client: &Client, rollout: Rollout) -> Result<NetworkSta
     Ok(found)
 }
 
-/// Waits until the plugin, the nodes and DNS are ready.
+/// Waits until the plugin, the nodes and DNS are ready, as far as they can be without a cloud controller manager. That controller is
+/// installed after the network, which it may need.
+async fn wait_for_plugin(
+    context: Context<'_>,
+    client: &Client,
+    title: &str,
+    limit: Duration,
+    rollout: Rollout,
+) -> Result<NetworkStatus, NetworkError> {
+    let status = wait(context, client, title, limit, rollout, NetworkStatus::obstacle_of_runnable).await?;
+    if let Some(reason) = status.awaiting_cloud() {
+        context.tell(Event::warning(reason));
+    }
+    Ok(status)
+}
+
+/// Waits until `obstacle_of` finds nothing.
 async fn wait(
     context: Context<'_>,
     client: &Client,
     awaited: &str,
     limit: Duration,
     rollout: Rollout,
+    obstacle_of: fn(&NetworkStatus) -> Option<String>,
 ) -> Result<NetworkStatus, NetworkError> {
     let deadline = Deadline::after(limit).told_to(&context.reporter);
     let mut patience = Patience::with(awaited, deadline, Poll::patient());
     loop {
         let obstacle = match patience.attempt(observe_rollout(client, rollout)).await {
-            Ok(status) => match status.obstacle() {
+            Ok(status) => match obstacle_of(&status) {
                 Some(obstacle) => obstacle,
                 None => return Ok(status),
             },

@@ -11,7 +11,9 @@ use super::agent::Agent;
 use super::evidence::{add_last_words, warning_about_dns};
 use super::known::{CALICO, CILIUM};
 use super::placement::{Placement, placement};
-use crate::observed::node_object::{condition, is_ready};
+use crate::observed::node_object::{
+    condition, internal_addresses, is_ready, is_uninitialized, tolerates_uninitialized,
+};
 
 /// The logs of at most this many failing Pods of the plugin are read.
 const LOGS_READ: usize = 10;
@@ -57,6 +59,18 @@ pub struct NodeStatus {
     pub architecture: String,
     pub kubelet: Kubelet,
     pub agent: AgentPod,
+    pub initialization: Initialization,
+}
+
+/// Whether a node waits for a cloud controller manager, and what cannot run there meanwhile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Initialization {
+    /// The node is initialized, or needs no such controller.
+    Done,
+    /// Only Pods that tolerate the node's taint can run, and those of the plugin do.
+    BlocksWorkloads,
+    /// The plugin does not tolerate the taint, or the node lacks its address or its Pod range, which the controller may provide.
+    BlocksPlugin,
 }
 
 /// What the cluster knows of a kubelet.
@@ -94,12 +108,41 @@ pub struct Dns {
 impl NetworkStatus {
     /// The first reason why the Pod network or DNS does not work yet. Lost nodes are ignored.
     pub fn obstacle(&self) -> Option<String> {
+        self.obstacle_of_runnable().or_else(|| self.awaiting_cloud())
+    }
+
+    /// Says what cannot run until a cloud controller manager has initialized nodes.
+    pub fn awaiting_cloud(&self) -> Option<String> {
+        let plugin = self.plugin.as_ref().filter(|_| self.live_nodes().any(NodeStatus::plugin_awaits_cloud));
+        let dns = self.dns.as_ref().filter(|dns| !dns.is_available && self.dns_awaits_cloud());
+        let blocked: Vec<&str> =
+            plugin.map(|it| it.title.as_str()).into_iter().chain(dns.map(|_| "CoreDNS")).collect();
+        let nodes = self.live_nodes().filter(|node| node.initialization != Initialization::Done);
+        let names: Vec<&str> = nodes.map(|node| node.name.as_str()).collect();
+        (!blocked.is_empty()).then(|| {
+            let (blocked, names) = (blocked.join(" and "), shortened(&names.join(", ")));
+            format!("{blocked} cannot start until a cloud controller manager has initialized {names}")
+        })
+    }
+
+    fn live_nodes(&self) -> impl Iterator<Item = &NodeStatus> {
+        self.nodes.iter().filter(|node| node.kubelet != Kubelet::Lost)
+    }
+
+    /// CoreDNS does not tolerate the taint, so it needs one initialized node.
+    fn dns_awaits_cloud(&self) -> bool {
+        self.live_nodes().next().is_some()
+            && self.live_nodes().all(|node| node.initialization != Initialization::Done)
+    }
+
+    /// Like [`Self::obstacle`], without what [`Self::awaiting_cloud`] names.
+    pub(super) fn obstacle_of_runnable(&self) -> Option<String> {
         let Some(plugin) = &self.plugin else { return Some("the cluster has no network plugin".into()) };
         let title = &plugin.title;
         if plugin.is_new {
             return Some(format!("{title} is about to be started"));
         }
-        let nodes = || self.nodes.iter().filter(|node| node.kubelet != Kubelet::Lost);
+        let nodes = || self.live_nodes().filter(|node| !node.plugin_awaits_cloud());
         for NodeStatus { name, agent, .. } in nodes() {
             match agent {
                 AgentPod::NotReady(reason) => {
@@ -109,8 +152,8 @@ impl NetworkStatus {
                 AgentPod::Ready | AgentPod::OtherArchitecture | AgentPod::NotMeant => {}
             }
         }
-        let lost = self.nodes.len() - nodes().count();
-        if plugin.updated + (lost as u64) < plugin.wanted {
+        let left_out = self.nodes.len() - nodes().count();
+        if plugin.updated + (left_out as u64) < plugin.wanted {
             return Some(format!("{title} is updated on {} of {} nodes", plugin.updated, plugin.wanted));
         }
         for NodeStatus { name, kubelet, agent, .. } in nodes() {
@@ -118,10 +161,31 @@ impl NetworkStatus {
                 return Some(format!("node {name} is not Ready: {reason}"));
             }
         }
-        let dns = self.dns.as_ref().filter(|dns| !dns.is_available)?;
+        let dns = self.dns.as_ref().filter(|dns| !dns.is_available && !self.dns_awaits_cloud())?;
         let warning =
             dns.warning.as_ref().map(|warning| format!(": {}", shortened(warning))).unwrap_or_default();
         Some(format!("{} of {} CoreDNS Pods are ready{warning}", dns.ready, dns.wanted))
+    }
+}
+
+impl NodeStatus {
+    fn plugin_awaits_cloud(&self) -> bool {
+        self.initialization == Initialization::BlocksPlugin
+            && matches!(self.agent, AgentPod::Missing | AgentPod::NotReady(_))
+    }
+}
+
+impl Initialization {
+    fn of(node: &Value, agent: Option<Agent<'_>>) -> Self {
+        if !is_uninitialized(node) {
+            return Self::Done;
+        }
+        let is_complete = !internal_addresses(node).is_empty() && node["spec"]["podCIDR"].is_string();
+        if is_complete && agent.is_none_or(|agent| tolerates_uninitialized(agent.pod())) {
+            Self::BlocksWorkloads
+        } else {
+            Self::BlocksPlugin
+        }
     }
 }
 
@@ -254,6 +318,7 @@ fn of_node(node: &Value, agent: Option<Agent<'_>>) -> NodeStatus {
         architecture: architecture.to_owned(),
         kubelet: Kubelet::of(node),
         agent: state,
+        initialization: Initialization::of(node, agent),
     }
 }
 

@@ -1,8 +1,8 @@
 //! What a Node object says of its machine.
 
-use cluster::artifacts::node::CONTROL_PLANE_LABEL;
+use cluster::artifacts::node::{CONTROL_PLANE_LABEL, UNINITIALIZED_TAINT};
 use jiff::Timestamp;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Whether the Node's `Ready` condition is true.
 pub fn is_ready(node: &Value) -> bool {
@@ -69,14 +69,23 @@ pub(crate) fn tolerates(pod: &Value, node: &Value) -> bool {
     node["spec"]["taints"].as_array().into_iter().flatten().filter(lasts).all(is_tolerated)
 }
 
+/// Whether the node waits for a cloud controller manager.
+pub fn is_uninitialized(node: &Value) -> bool {
+    node["spec"]["taints"].as_array().into_iter().flatten().any(|taint| taint["key"] == UNINITIALIZED_TAINT)
+}
+
+/// Whether Pods with this `spec` can run on a node that waits for a cloud controller manager.
+pub fn tolerates_uninitialized(pod: &Value) -> bool {
+    let taint = json!({ "key": UNINITIALIZED_TAINT, "value": "true", "effect": "NoSchedule" });
+    tolerates(pod, &json!({ "spec": { "taints": [taint] } }))
+}
+
 fn text<'a>(object: &'a Value, field: &str) -> &'a str {
     object[field].as_str().unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use cluster::api::ip::parse_ip;
-use cluster::artifacts::node::{CONTROL_PLANE_LABEL, UNINITIALIZED_TAINT};
-use kubeadm::observed::node_object::is_control_plane;
+use cluster::artifacts::node::CONTROL_PLANE_LABEL;
+use kubeadm::observed::node_object::{is_control_plane, is_uninitialized};
 use serde_json::{Map, Value, json};
 
 use super::notes::{Note, Notes};
@@ -170,13 +170,9 @@ fn further_names<'a>(node: &str, names: impl Iterator<Item = &'a str>) -> Vec<St
     names.into_iter().collect()
 }
 
-fn is_uninitialized(node: &Value) -> bool {
-    let taints = node.pointer("/spec/taints").and_then(Value::as_array);
-    taints.into_iter().flatten().any(|taint| taint["key"] == UNINITIALIZED_TAINT)
-}
-
 #[cfg(test)]
 pub(super) mod tests {
+    use cluster::artifacts::node::UNINITIALIZED_TAINT;
     use serde_json::json;
 
     use super::super::reserved::tests::reserved;

@@ -16,6 +16,7 @@ use lifecycle::settings::own_settings::OwnChanges;
 use lifecycle::settings::shared_settings::{ClusterFields, SettingChanges};
 use serde_json::{Value, from_value, json};
 
+use super::cloud::AddOns;
 use crate::connection::played::Call;
 
 /// The hash of the CA of every cluster that is created.
@@ -45,6 +46,7 @@ pub(super) struct Cluster {
     pub(super) verdict: Option<Verdict>,
     /// What worked on the nodes that have not passed a check since their change.
     pub(super) unchecked: BTreeMap<String, FunctionReport>,
+    pub(super) add_ons: AddOns,
     version: String,
     /// The values of [`SETTINGS`].
     settings: Vec<Value>,
@@ -140,7 +142,7 @@ impl Cluster {
             "nodes" | "move storedNodes" => json!(Vec::from_iter(self.nodes.values())),
             "edits" => json!([]),
             "situation" | "features" | "foreseeDrains" | "nodeService" => json!({}),
-            "etcdMembers" | "confirm" | "manifests" => Value::Null,
+            "etcdMembers" | "confirm" => Value::Null,
             "olderManifests" => json!(false),
             "clusterUid" => json!(CLUSTER_UID),
             "tryFiles" => json!(self.verdict),
@@ -176,7 +178,7 @@ impl Cluster {
             "function targets" => json!({ "podRanges": [], "policy": "None" }),
             "function listUnchecked" => json!(self.unchecked),
             "function probe" => json!({ "Dns": "Works" }),
-            _ => return None,
+            other => return self.observe_add_ons(other, argument),
         })
     }
 
@@ -236,6 +238,7 @@ impl Cluster {
             }
             "move end" => machine.facts.moving = None,
             "renewUnits" | "names" | "formerPatches" | "linkFiles" | "labels" | "move trustAddresses" => {}
+            "manifests Apply" | "manifests Finish" => return self.change_add_ons(name, argument),
             other => panic!("{host} does not know the request {other}"),
         }
         Value::Null
@@ -256,10 +259,12 @@ impl Cluster {
                 assert!(self.nodes.is_empty(), "{host} creates a second cluster");
                 self.settings = settings_in(&documents());
                 self.become_node(host, true);
+                self.register_with_cloud(host, &documents()[0]);
             }
             ["join", ..] => {
                 assert!(sessions.invited_by.is_some(), "{host} joins without an invitation");
                 self.become_node(host, documents()[0]["controlPlane"].is_object());
+                self.register_with_cloud(host, &documents()[0]);
             }
             ["init", "phase", "upload-config", ..] => self.settings = settings_in(&documents()),
             ["upgrade", "apply", version, ..] => {
@@ -329,10 +334,12 @@ impl Cluster {
     }
 }
 
-/// The name of a call. That of a move, or of a check of function, includes its part.
+/// The name of a call. That of a move, of a check of function or of manifests includes its part.
 pub(super) fn name_of(call: Call<'_>) -> String {
     match call.name().as_str() {
-        group @ ("move" | "function") => format!("{group} {}", Call::Request(argument_of(call)).name()),
+        group @ ("move" | "function" | "manifests") => {
+            format!("{group} {}", Call::Request(argument_of(call)).name())
+        }
         name => name.into(),
     }
 }

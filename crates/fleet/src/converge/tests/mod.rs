@@ -1,5 +1,6 @@
 //! Runs `cluster apply` from its first step to its last, against hosts in memory.
 
+mod cloud;
 mod cluster;
 mod failures;
 mod off_workers;

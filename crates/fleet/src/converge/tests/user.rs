@@ -271,10 +271,12 @@ impl World {
         let bundle = directory.path().join("bundle");
         let mut machine = FakeHost::ready();
         machine.file(PATH, &self.file).file(bundle.to_str().unwrap(), write_bundle(&bundle));
+        let mut file = ClusterFile::parse(path, &self.file).unwrap();
+        super::cloud::add_manifests(&mut machine);
+        file.read_manifests(path, &machine, &|_| panic!("no entry has a URL")).unwrap();
         let testbed = Testbed::new(machine);
         let (cluster, failing) = (self.cluster.clone(), script.failing.clone());
         let shared = Arc::new(Mutex::new(Shared { cluster, log: Log::default(), failing }));
-        let file = ClusterFile::parse(path, &self.file).unwrap();
         let (result, machine_after) = testbed.run(async |context| {
             let operator = User { shared: shared.clone(), script, bundle: &bundle };
             work(&Convergence { context, path, batches: None, operator }, &file)

@@ -1,3 +1,4 @@
+use cluster::artifacts::node::UNINITIALIZED_TAINT;
 use serde_json::json;
 
 use super::*;
@@ -7,6 +8,7 @@ fn daemon_set() -> Value {
         "metadata": { "name": "kube-flannel-ds", "namespace": "n", "uid": "u", "generation": 2 },
         "spec": { "template": { "spec": {
             "hostNetwork": true,
+            "tolerations": [{ "operator": "Exists", "effect": "NoSchedule" }],
             "nodeSelector": { "kubernetes.io/arch": "amd64" },
             "volumes": [{ "hostPath": { "path": "/etc/cni/net.d" } }],
             "containers": [{ "image": "flannel:v1" }],
@@ -87,6 +89,41 @@ fn the_first_obstacle_is_named_with_its_reason() {
     status.plugin.as_mut().unwrap().is_new = true;
     check(&status, Some("Flannel is about to be started"));
     check(&NetworkStatus { plugin: None, ..status }, Some("the cluster has no network plugin"));
+}
+
+#[test]
+fn what_needs_a_cloud_controller_is_named_and_not_awaited() {
+    let mut waiting = node("a", "amd64", "True");
+    waiting["spec"] = json!({
+        "podCIDR": "10.244.0.0/24",
+        "taints": [{ "key": UNINITIALIZED_TAINT, "value": "true", "effect": "NoSchedule" }],
+    });
+    let without_address = waiting.clone();
+    waiting["status"]["addresses"] = json!([{ "type": "InternalIP", "address": "10.0.0.1" }]);
+    let obstacles = |nodes: &[&Value], pods: &[Value]| {
+        let mut status = cluster(&Vec::from_iter(nodes.iter().copied().cloned()), pods);
+        status.dns = Some(Dns { is_available: false, ready: 0, wanted: 2, warning: None });
+        [status.obstacle_of_runnable(), status.obstacle()].map(Option::unwrap_or_default)
+    };
+    let (running, until) = (
+        ["a", "b"].map(|name| pod(name, "True", json!([]))),
+        "until a cloud controller manager has initialized a",
+    );
+    assert_eq!(obstacles(&[&waiting], &[]), ["Flannel is not on a yet"; 2]);
+    assert_eq!(obstacles(&[&waiting], &running), [String::new(), format!("CoreDNS cannot start {until}")]);
+    assert_eq!(
+        obstacles(&[&without_address], &[]),
+        [String::new(), format!("Flannel and CoreDNS cannot start {until}")]
+    );
+    assert_eq!(
+        obstacles(&[&waiting, &node("b", "amd64", "True")], &running),
+        ["0 of 2 CoreDNS Pods are ready"; 2]
+    );
+    assert_eq!(obstacles(&[&node("b", "amd64", "Unknown")], &[]), ["0 of 2 CoreDNS Pods are ready"; 2]);
+
+    let mut intolerant = daemon_set();
+    intolerant["spec"]["template"]["spec"]["tolerations"] = json!([]);
+    assert_eq!(Initialization::of(&waiting, Agent::of(&intolerant)), Initialization::BlocksPlugin);
 }
 
 #[test]

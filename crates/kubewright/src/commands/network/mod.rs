@@ -164,7 +164,7 @@ fn kubeconfig(command: &Command<'_>) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
-    use kubeadm::network::{Dns, NodeStatus};
+    use kubeadm::network::{Dns, Initialization, NodeStatus};
 
     use super::*;
 
@@ -175,6 +175,7 @@ mod tests {
             architecture: "s390x".into(),
             kubelet,
             agent,
+            initialization: Initialization::Done,
         };
         let nodes = vec![
             node("a", Kubelet::Ready, AgentPod::Ready),

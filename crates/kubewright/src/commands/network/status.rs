@@ -27,6 +27,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         Some(_) if report.status.obstacle().is_none() => {
             "a firewall may block the tunnel; see: kubewright doctor"
         }
+        Some(_) if report.status.awaiting_cloud().as_ref() == Some(&obstacle) => {
+            "install the cloud controller manager of your provider, or read its log"
+        }
         Some(_) => "wait until it works: kubewright network status --wait 5m",
     };
     let message = format!("Pods cannot reach each other yet: {obstacle}");
