@@ -13,7 +13,7 @@ use super::{Cluster, ClusterError, template};
 use crate::components::{ComponentSet, Image};
 use crate::machine::{
     Boot, Claim, ClusterName, DataDirectory, Identity, Lab, Machine, MachineName, MachineSpec, Oddities,
-    Stage, Template, ensure_watch_limit,
+    Stage, Template, ensure_bridge_filter, ensure_watch_limit,
 };
 use crate::progress::Progress;
 
@@ -53,6 +53,11 @@ impl<'lab> Cluster<'lab> {
         if let Err(error) = ensure_watch_limit() {
             progress.tell(&format!(
                 "host: the number of watches can't be raised, kubelets may run out of them: {error}"
+            ));
+        }
+        if let Err(error) = ensure_bridge_filter() {
+            progress.tell(&format!(
+                "host: the kernel module br_netfilter can't be set up, Flannel may not start: {error}"
             ));
         }
         let images: Vec<Image> = set.images.iter().chain(&spec.further_images).cloned().collect();

@@ -2,6 +2,7 @@
 //!
 //! apt installs those that are missing. On other distributions, the error has the command that installs them.
 
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -31,6 +32,14 @@ const TREE_BUILDER: &[Package] = &[
     Package { name: "ca-certificates", file: "/etc/ssl/certs/ca-certificates.crt" },
     Package { name: "debootstrap", file: "debootstrap" },
 ];
+
+/// Debian's keys, without which debootstrap verifies no signature. Ubuntu does not install them by itself.
+const DEBIAN_KEYS: &[Package] =
+    &[Package { name: "debian-archive-keyring", file: "/usr/share/keyrings/debian-archive-keyring.gpg" }];
+
+/// The releases of Ubuntu whose package of Debian's keys is older than Debian 12. With that package, debootstrap refuses
+/// every mirror. Without it, debootstrap uses https.
+const WITH_OUTDATED_KEYS: [&str; 2] = ["UBUNTU_CODENAME=focal", "UBUNTU_CODENAME=jammy"];
 
 /// What compiling components and running tests need in addition.
 const COMPILERS: &[Package] = &[
@@ -105,7 +114,7 @@ pub fn ensure_host_packages(progress: &mut dyn Progress) -> Result<(), HostPacka
     if !has_apt() {
         return Err(HostPackagesError::NoCompilers);
     }
-    install(&[MACHINES, TREE_BUILDER, COMPILERS], progress)
+    install(&[MACHINES, TREE_BUILDER, debian_keys(&os_release()), COMPILERS], progress)
 }
 
 /// Installs the missing packages for running machines.
@@ -116,7 +125,16 @@ pub(super) fn ensure_for_machines(progress: &mut dyn Progress) -> Result<(), Hos
 /// Installs the missing packages for building the tree of machines.
 pub(super) fn ensure_tree_builder(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
     require_tree_builder()?;
-    install(&[TREE_BUILDER], progress)
+    install(&[TREE_BUILDER, debian_keys(&os_release())], progress)
+}
+
+/// The description of this host's distribution. A host without one is treated like any current distribution.
+fn os_release() -> String {
+    fs::read_to_string("/etc/os-release").unwrap_or_default()
+}
+
+fn debian_keys(os_release: &str) -> &'static [Package] {
+    if os_release.lines().any(|line| WITH_OUTDATED_KEYS.contains(&line)) { &[] } else { DEBIAN_KEYS }
 }
 
 /// Checks that this host can build the tree of machines.
@@ -197,6 +215,14 @@ mod tests {
         let there = |path: &Path| !path.ends_with("gcc") && !path.ends_with("seccomp.h");
         assert_eq!(missing(&[MACHINES, COMPILERS], &there), ["gcc", "libseccomp-dev"]);
         assert_eq!(missing(&[MACHINES], &|path| path == Path::new("/sbin/ip")), ["tar", "util-linux"]);
+    }
+
+    #[test]
+    fn ubuntu_gets_the_keys_of_debian_unless_they_are_too_old() {
+        let lacking = |os_release| missing(&[debian_keys(os_release)], &|_| false);
+        assert_eq!(lacking("ID=ubuntu\nUBUNTU_CODENAME=noble\n"), ["debian-archive-keyring"]);
+        assert_eq!(lacking(""), ["debian-archive-keyring"]);
+        assert!(lacking("ID=ubuntu\nUBUNTU_CODENAME=jammy\n").is_empty());
     }
 
     #[test]

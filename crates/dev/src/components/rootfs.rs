@@ -2,6 +2,7 @@
 //!
 //! debootstrap builds it, using the mirror and the proxy that this host's apt is configured with.
 
+use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -78,6 +79,9 @@ const LEFTOVERS: &[&str] = &["var/cache/apt/archives", "var/lib/apt/lists", "usr
 
 /// Files that identify a machine. debootstrap or systemd copies or generates them, but each machine needs its own.
 const IDENTITY: &[&str] = &["etc/hostname", "etc/machine-id", "etc/resolv.conf"];
+
+/// The kinds of addresses that debootstrap can download from. apt knows more.
+const MIRROR_SCHEMES: &[&str] = &["http://", "https://", "ftp://", "file:", "ssh:"];
 
 /// Increase this when the same inputs should produce a different tree.
 const REVISION: &str = "2";
@@ -165,14 +169,32 @@ pub(super) fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, Component
 fn mirror() -> Result<Option<String>, ComponentsError> {
     let format = "$(CREATED_BY) $(COMPONENT) $(RELEASE) $(REPO_URI)";
     let targets = answer(Command::new("apt-get").args(["indextargets", "--format", format]))?;
-    Ok(parse_mirror(&targets).map(str::to_owned))
+    Ok(choose_mirror(&targets))
 }
 
-fn parse_mirror(targets: &str) -> Option<&str> {
-    targets.lines().find_map(|line| match line.split(' ').collect::<Vec<_>>()[..] {
-        ["Packages", "main", suite, address] if suite == Debian::USUAL.suite => Some(address),
+/// The first address of the default suite that debootstrap can use.
+fn choose_mirror(targets: &str) -> Option<String> {
+    let sources = targets.lines().filter_map(|line| match line.split(' ').collect::<Vec<_>>()[..] {
+        ["Packages", "main", suite, source] if suite == Debian::USUAL.suite => Some(source),
         _ => None,
-    })
+    });
+    sources
+        .flat_map(addresses)
+        .find(|address| MIRROR_SCHEMES.iter().any(|scheme| address.starts_with(scheme)))
+}
+
+/// The addresses behind a source of apt. On Debian's cloud images, the source is a file that lists mirrors.
+fn addresses(source: &str) -> Vec<String> {
+    let Some(path) = source.strip_prefix("mirror+file:") else { return vec![source.to_owned()] };
+    // Every mirror has the same packages, so a list that cannot be read only leaves the choice to debootstrap.
+    let list = fs::read_to_string(path.trim_end_matches('/')).unwrap_or_default();
+    let complete_mirrors = list.lines().filter_map(|line| {
+        let mut words = line.split_whitespace();
+        let address = words.next()?;
+        // Other tags, such as `type:index` or `arch:arm64`, mark a mirror that has only some files.
+        words.all(|tag| tag.starts_with("priority:")).then(|| address.to_owned())
+    });
+    complete_mirrors.collect()
 }
 
 /// The HTTP proxy that this host's apt uses.
@@ -192,7 +214,7 @@ mod tests {
 
     #[test]
     fn the_mirror_is_the_one_that_has_the_packages_of_the_suite() {
-        let check = |targets: &str, expected| assert_eq!(parse_mirror(targets), expected);
+        let check = |targets: &str, expected| assert_eq!(choose_mirror(targets).as_deref(), expected);
         let others = "Packages main bookworm-updates http://a.example/debian/\n\
                       DEP-11 main bookworm http://b.example/debian/\n\
                       Packages contrib bookworm http://c.example/debian/\n";
@@ -200,6 +222,32 @@ mod tests {
         check(others, None);
         check(&wanted, Some("http://d.example/debian/"));
         check("", None);
+    }
+
+    #[test]
+    fn debootstrap_gets_only_an_address_that_it_knows() {
+        let directory = tempfile::tempdir().unwrap();
+        let list = directory.path().join("debian.list");
+        // apt prints the source with one slash before the path, and one after it.
+        let listed = format!("Packages main bookworm mirror+file:{}/\n", list.display());
+        assert_eq!(choose_mirror(&listed), None);
+        for (text, expected) in [
+            ("https://a.example/debian\n", Some("https://a.example/debian")),
+            (
+                "# http://a.example\n#http://b.example\n\nhttp://c.example\tpriority:1\r\n",
+                Some("http://c.example"),
+            ),
+            ("tor+http://a.example\nfile:/srv\ttype:index\nhttp://b.example\n", Some("http://b.example")),
+            ("", None),
+        ] {
+            fs::write(&list, text).unwrap();
+            assert_eq!(choose_mirror(&listed).as_deref(), expected, "{text}");
+        }
+        let unknown =
+            "Packages main bookworm cdrom://[Debian]/\nPackages main bookworm mirror://a.example/list/\n";
+        assert_eq!(choose_mirror(unknown), None);
+        let known = format!("{unknown}Packages main bookworm file:/srv/debian/\n");
+        assert_eq!(choose_mirror(&known).as_deref(), Some("file:/srv/debian/"));
     }
 
     #[test]

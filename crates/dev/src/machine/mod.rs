@@ -16,6 +16,7 @@
 
 mod base_files;
 mod boot;
+mod bridge_filter;
 pub mod campaign;
 mod cgroup;
 mod claim;
@@ -44,6 +45,7 @@ pub mod vm;
 mod watches;
 
 pub use boot::{Boot, BootError};
+pub use bridge_filter::ensure_bridge_filter;
 pub use cgroup::CgroupError;
 pub use claim::{Claim, ClaimError};
 pub use enter::run_hidden_helper_if_asked;
