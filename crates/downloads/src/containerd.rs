@@ -23,15 +23,17 @@ const MOST_LATER_RELEASES: u64 = 100;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContainerdChoice {
     Exactly(ContainerdVersion),
-    /// This release, or the newest later patch release of its line.
+    /// This release, or the newest later patch release of its line whose provenance verifies.
     AtLeast(ContainerdVersion),
 }
 
 /// A release of containerd that has been downloaded and verified.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct VerifiedContainerd {
     pub version: ContainerdVersion,
     pub programs: Vec<KnownFile>,
+    /// Why the newest release was not taken, if this is an earlier one.
+    pub refusal_of_newest: Option<DownloadError>,
 }
 
 /// Fetches containerd. The provenance is verified first, and names the digest that the archive must have.
@@ -42,52 +44,62 @@ pub async fn fetch_containerd(
     choice: ContainerdChoice,
     architecture: &str,
 ) -> Result<VerifiedContainerd, DownloadError> {
-    let (version, provenance) = find_release(source, choice).await?;
-    let url = CONTAINERD.url(&version.to_string(), architecture)?;
-    let archive = url.rsplit('/').next().unwrap_or_default();
-    let workflow = format!("{REPOSITORY}/.github/workflows/release.yml@refs/tags/v{version}");
-    let verified = verify_provenance(trust, &provenance, archive, &workflow);
-    let what = format!("the provenance of containerd {version}");
-    let sha256 = verified.map_err(|source| DownloadError::Unproven { what, source })?;
-    let not_published =
-        || DownloadError::NotPublished { what: "containerd", architecture: architecture.to_owned() };
-    let known = (version.to_string(), sha256.ok_or_else(not_published)?);
-    let programs =
-        pinned::fetch_known(source, store, &CONTAINERD, (&known.0, &known.1), architecture).await?;
-    Ok(VerifiedContainerd { version, programs })
-}
-
-/// Returns the release for a choice, with its provenance. The project publishes no list of releases that a mirror would have,
-/// so each next patch release is asked for until one is missing.
-async fn find_release(
-    source: &Source<'_>,
-    choice: ContainerdChoice,
-) -> Result<(ContainerdVersion, Vec<u8>), DownloadError> {
-    let read = async |version: ContainerdVersion| {
-        let url = format!(
-            "{REPOSITORY}/releases/download/v{version}/containerd-{version}-attestation.intoto.jsonl"
-        );
-        source.read(&source.mirrors.place(&url), LARGEST_PROVENANCE).await
-    };
-    let (first, later) = match choice {
+    let (first, later_count) = match choice {
         ContainerdChoice::Exactly(version) => (version, 0),
         ContainerdChoice::AtLeast(version) => (version, MOST_LATER_RELEASES),
     };
-    let provenance = read(first).await.map_err(|error| match error {
+    let provenance = read_provenance(source, first).await.map_err(|error| match error {
         DownloadError::TooLarge { .. } => error,
         error => DownloadError::NoProvenance { version: first, source: Box::new(error) },
     })?;
-    let mut newest = (first, provenance);
-    for distance in 1..=later {
+    let mut chosen = verify_release(trust, first, &provenance, architecture).map(|sha256| (first, sha256));
+    let mut refusal_of_newest = None;
+    // The project publishes no list of releases that a mirror would have, so each next patch release is asked for until one
+    // is missing.
+    for distance in 1..=later_count {
         let next = ContainerdVersion { patch: first.patch.saturating_add(distance), ..first };
-        match read(next).await {
-            Ok(provenance) => newest = (next, provenance),
+        let verified = match read_provenance(source, next).await {
+            Ok(provenance) => verify_release(trust, next, &provenance, architecture),
+            Err(error @ DownloadError::TooLarge { .. }) => Err(error),
             // Some mirrors answer with 403 for a file that they lack.
             Err(error @ DownloadError::Status { .. }) if !error.is_passing() => break,
             Err(error) => return Err(error),
+        };
+        match verified {
+            Ok(sha256) => (chosen, refusal_of_newest) = (Ok((next, sha256)), None),
+            Err(error) => refusal_of_newest = Some(error),
         }
     }
-    Ok(newest)
+    let (version, sha256) = chosen?;
+    let programs =
+        pinned::fetch_known(source, store, &CONTAINERD, (&version.to_string(), &sha256), architecture)
+            .await?;
+    Ok(VerifiedContainerd { version, programs, refusal_of_newest })
+}
+
+async fn read_provenance(source: &Source<'_>, version: ContainerdVersion) -> Result<Vec<u8>, DownloadError> {
+    let url =
+        format!("{REPOSITORY}/releases/download/v{version}/containerd-{version}-attestation.intoto.jsonl");
+    source.read(&source.mirrors.place(&url), LARGEST_PROVENANCE).await
+}
+
+/// Verifies the provenance of a release, and returns the SHA-256 of its archive for an architecture.
+fn verify_release(
+    trust: &Trust,
+    version: ContainerdVersion,
+    provenance: &[u8],
+    architecture: &str,
+) -> Result<String, DownloadError> {
+    let url = CONTAINERD.url(&version.to_string(), architecture)?;
+    let archive = url.rsplit('/').next().unwrap_or_default();
+    let workflow = format!("{REPOSITORY}/.github/workflows/release.yml@refs/tags/v{version}");
+    let what = format!("the provenance of containerd {version}");
+    verify_provenance(trust, provenance, archive, &workflow)
+        .map_err(|source| DownloadError::Unproven { what, source })?
+        .ok_or_else(|| DownloadError::NotPublished {
+            what: "containerd",
+            architecture: architecture.to_owned(),
+        })
 }
 
 /// Verifies that a workflow of GitHub Actions has signed a provenance, and returns the SHA-256 that it states for `file`, if it

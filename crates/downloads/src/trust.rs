@@ -5,10 +5,16 @@ use host::{Code, Explain};
 use jiff::Timestamp;
 use sigstore_verify::crypto::{parse_certificate_info, verify_signature_prehashed};
 use sigstore_verify::trust_root::{SigstoreInstance, TrustedRoot};
-use sigstore_verify::types::{Bundle, DerCertificate, HashAlgorithm, Sha256Hash, SignatureBytes};
-use sigstore_verify::{CertificateError, Error, TransparencyLogError, VerificationPolicy, Verifier};
+use sigstore_verify::types::{Bundle, DerCertificate, HashAlgorithm, LogId, Sha256Hash, SignatureBytes};
+use sigstore_verify::{
+    CertificateError, Error, TimestampError, TransparencyLogError, VerificationPolicy, Verifier,
+};
 
 use crate::evidence::form;
+
+/// Where Sigstore publishes the keys of its public instance.
+const CURRENT_ROOT: &str =
+    "https://raw.githubusercontent.com/sigstore/root-signing/main/targets/trusted_root.json";
 
 /// The expected identity of a signer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +29,8 @@ pub struct Trust {
     verifier: Verifier,
     /// The URL of the transparency log.
     pub(crate) log: String,
+    /// The keys of all transparency logs.
+    log_ids: Vec<LogId>,
 }
 
 /// Why a signature is not accepted.
@@ -46,6 +54,9 @@ pub enum Refusal {
     /// The signer had no valid certificate at that time.
     #[error("the certificate of its signer is not valid: {0}")]
     Certificate(String),
+    /// A CA, log or timestamp authority is not in the trusted root. A new key of Sigstore and a forgery look alike.
+    #[error("its signature depends on a key that Kubewright does not know: {0}")]
+    UnknownKey(String),
     /// The signature is not in the log.
     #[error("its signature is not proven by the public log: {0}")]
     Log(String),
@@ -75,7 +86,8 @@ impl Trust {
         let root = root.map_err(|e| Refusal::Root(e.to_string()))?;
         let log = root.tlogs.first().map(|log| log.base_url.trim_end_matches('/').to_owned());
         let log = log.ok_or_else(|| Refusal::Root("it names no log".into()))?;
-        Ok(Self { verifier: Verifier::new(&root).map_err(|e| Refusal::Root(e.to_string()))?, log })
+        let log_ids = root.tlogs.iter().map(|log| log.log_id.clone()).collect();
+        Ok(Self { verifier: Verifier::new(&root).map_err(|e| Refusal::Root(e.to_string()))?, log, log_ids })
     }
 
     /// Verifies that `signer` signed content with this SHA-256, and returns the time of the log entry.
@@ -87,10 +99,24 @@ impl Trust {
     ) -> Result<Timestamp, Refusal> {
         let digest = Sha256Hash::from_hex(sha256).map_err(|e| Refusal::Form(e.to_string()))?;
         let policy = VerificationPolicy::new(signer.identity, signer.issuer);
-        let verified = self.verifier.verify(digest, bundle, &policy).map_err(|e| refusal(e, signer))?;
+        let verified = self.verifier.verify(digest, bundle, &policy).map_err(|error| {
+            self.refusal_of_entries(bundle, &error).unwrap_or_else(|| refusal(error, signer))
+        })?;
         // The second version of the log leaves the time to a timestamp authority.
         let time = verified.integrated_time().or_else(|| verified.verified_timestamps().first().copied());
         time.ok_or_else(|| Refusal::Log("it does not tell when".into()))
+    }
+
+    /// The causes that the verifier's errors do not distinguish from a damaged log entry: an unknown log, and a slow clock.
+    fn refusal_of_entries(&self, bundle: &Bundle, error: &Error) -> Option<Refusal> {
+        let Error::TransparencyLog(error) = error else { return None };
+        bundle.verification_material.tlog_entries.iter().find_map(|entry| {
+            if !self.log_ids.contains(&entry.log_id) {
+                return Some(Refusal::UnknownKey(format!("that of the log {}", entry.log_id.key_id)));
+            }
+            let time = entry.integrated_time.filter(|time| *time > Timestamp::now())?;
+            matches!(error, TransparencyLogError::IntegratedTime(_)).then(|| Refusal::Clock(time.to_string()))
+        })
     }
 }
 
@@ -111,6 +137,14 @@ fn refusal(error: Error, signer: Signer<'_>) -> Refusal {
         | Error::ArtifactMismatch(_)
         | Error::TransparencyLog(TransparencyLogError::EntryMismatch(_)) => Refusal::Content,
         Error::Certificate(CertificateError::Malformed(reason)) => Refusal::Form(reason),
+        Error::Certificate(
+            CertificateError::ChainInvalid(_)
+            | CertificateError::NoValidAuthority { .. }
+            | CertificateError::Sct(_),
+        )
+        | Error::Timestamp(TimestampError::Invalid(_) | TimestampError::OutsideAuthorityValidity { .. }) => {
+            Refusal::UnknownKey(error.to_string())
+        }
         Error::Certificate(e) => Refusal::Certificate(e.to_string()),
         Error::TransparencyLog(TransparencyLogError::MalformedEntry(reason)) => Refusal::Form(reason),
         Error::TransparencyLog(e) => Refusal::Log(e.to_string()),
@@ -143,6 +177,13 @@ impl Explain for Refusal {
         Some(match self {
             Self::Clock(_) => "set the clock of this machine, and run the same command again".into(),
             Self::Root(_) => "check the file of --trusted-root".into(),
+            Self::UnknownKey(_) => format!(
+                "Sigstore may have a new key: install a newer Kubewright, or download {CURRENT_ROOT} and add --trusted-root \
+                 trusted_root.json. If the signature is still refused, try another network or mirror"
+            ),
+            Self::Signer { .. } => {
+                "nothing of it was kept; try another network or mirror. If the project has changed how it signs, install a newer Kubewright".into()
+            }
             Self::Unsigned | Self::Untagged { .. } => {
                 "signatures can appear days after a release; until then, take an earlier patch release".into()
             }

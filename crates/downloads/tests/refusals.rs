@@ -17,6 +17,8 @@ use stage::sigstore::{Occasion, Sigstore};
 use stage::site::{IMAGES, PROGRAMS, attached, digest, payload};
 use stage::{CONFIG, KUBELET, PAUSE, Stage, alter, program};
 
+const UNKNOWN_KEY: &str = "a key that Kubewright does not know";
+
 /// Files that are complete.
 fn kept(directory: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).into_iter().flatten().map(|entry| entry.unwrap().path());
@@ -189,9 +191,9 @@ fn bad_programs(stage: &Stage) -> Vec<Case> {
         (
             "signed in the future",
             signed(stage, Occasion { at: now + hour, logged: now + hour, ..usual }),
-            "future",
+            "in the future, by the clock of this machine",
         ),
-        ("all by another instance", by_stranger(&|_| ()), "log"),
+        ("all by another instance", by_stranger(&|_| ()), UNKNOWN_KEY),
         ("no signature", reply("/kubelet.sig", Reply::status(404)), "it is not signed"),
         ("no certificate", reply("/kubelet.cert", Reply::status(404)), "it is not signed"),
         ("a signature that is none", reply("/kubelet.sig", page.clone()), "cannot be read"),
@@ -212,7 +214,7 @@ fn bad_programs(stage: &Stage) -> Vec<Case> {
             "log",
         ),
         ("entry with another index", entry(&|entry| entry["logIndex"] = json!(7)), "log"),
-        ("entry of an unknown log", entry(&|entry| entry["logID"] = json!("00".repeat(32))), "log"),
+        ("entry of an unknown log", entry(&|entry| entry["logID"] = json!("00".repeat(32))), UNKNOWN_KEY),
         (
             "entry without a promise",
             entry(&|entry| entry["verification"]["signedEntryTimestamp"] = Value::Null),
@@ -315,8 +317,8 @@ fn bad_roots(stage: &Stage) -> Vec<(&'static str, Value, &'static str)> {
     let mut other_certificate_log = stage.sigstore.trusted_root(None);
     other_certificate_log["ctlogs"] = other["ctlogs"].clone();
     vec![
-        ("expired authority", expired, "certificate"),
-        ("unknown authority", other_authority, "certificate"),
-        ("certificate in an unknown log", other_certificate_log, "certificate"),
+        ("expired authority", expired, UNKNOWN_KEY),
+        ("unknown authority", other_authority, UNKNOWN_KEY),
+        ("certificate in an unknown log", other_certificate_log, UNKNOWN_KEY),
     ]
 }

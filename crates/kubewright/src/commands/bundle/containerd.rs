@@ -23,7 +23,7 @@ pub fn fetch_runtime(
 ) -> Result<(PathBuf, Pin), Failure> {
     Downloader::run(command, async |downloader| {
         let (store, failed) = (downloader.open_store()?, |e: DownloadError| Failure::of(&e));
-        let VerifiedContainerd { version, programs } =
+        let VerifiedContainerd { version, programs, .. } =
             fetch(downloader, store.root(), choice, architecture).await.map_err(failed)?;
         let runc =
             pinned::fetch(&downloader.source, store.root(), &RUNC, &downloader.pins, architecture).await;
@@ -86,9 +86,40 @@ async fn fetch(
         && pins.version(&CONTAINERD, architecture) == Some((&version.to_string(), true))
     {
         let programs = pinned::fetch(source, store, &CONTAINERD, pins, architecture).await?;
-        return Ok(VerifiedContainerd { version, programs });
+        return Ok(VerifiedContainerd { version, programs, refusal_of_newest: None });
     }
     let verified = fetch_containerd(source, trust, store, choice, architecture).await?;
+    if let Some(refusal) = &verified.refusal_of_newest {
+        downloader.context.tell(Event::warning(earlier_release_warning(refusal, verified.version)));
+    }
     tell(&format!("containerd {} is there, built by the project's release workflow", verified.version));
     Ok(verified)
+}
+
+fn earlier_release_warning(refusal: &DownloadError, taken: ContainerdVersion) -> String {
+    let diagnostic = Diagnostic::of(refusal);
+    let help =
+        diagnostic.help.as_ref().map(|help| format!(". For the later release: {help}")).unwrap_or_default();
+    format!(
+        "{}. Kubewright takes containerd {taken}, the newest release that it can verify{help}",
+        diagnostic.one_line()
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use downloads::Refusal;
+
+    use super::*;
+
+    #[test]
+    fn the_warning_names_both_releases_and_the_way_to_the_later_one() {
+        let what = "the provenance of containerd 2.3.99".into();
+        let refusal = DownloadError::Unproven { what, source: Refusal::UnknownKey("a log".into()) };
+        let warning = earlier_release_warning(&refusal, ContainerdVersion::new(2, 3, 10));
+        for part in ["2.3.99 was refused", "takes containerd 2.3.10,", "a newer Kubewright", "--trusted-root"]
+        {
+            assert_eq!(warning.matches(part).count(), 1, "{part}: {warning}");
+        }
+    }
 }

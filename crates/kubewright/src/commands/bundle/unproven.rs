@@ -100,5 +100,8 @@ mod tests {
         // A wrong clock on this machine is not a fault of the release.
         let help = advice.explain(&error(Refusal::Clock("2030".into()))).diagnostic.help.unwrap();
         assert!(help.contains("clock"), "{help}");
+        // Nor is a key that this Kubewright does not know.
+        let help = advice.explain(&error(Refusal::UnknownKey("a log".into()))).diagnostic.help.unwrap();
+        assert!(help.contains("--trusted-root") && !help.contains("--signatures"), "{help}");
     }
 }
