@@ -177,6 +177,9 @@ impl Explain for StorageError {
             }
             Self::Untrusted { .. } => "if it is the right server, name the certificate of its CA: --trust FILE, or backup.trust".into(),
             Self::Refused { region: Some(region), .. } => format!("add this line to the credentials: AWS_REGION={region}"),
+            Self::Refused { status: 301 | 307, .. } => {
+                "the bucket is on another server: correct the server in the credentials. For Amazon, name only the region".into()
+            }
             Self::Refused { code, .. } if UNKNOWN_CALLER.contains(&code.as_str()) => {
                 "the server does not accept the credentials: check the key ID and the secret key".into()
             }

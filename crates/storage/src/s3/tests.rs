@@ -108,6 +108,11 @@ fn another_region_is_named() {
     let (error, _) = against(answers, async |target, _| target.list(None).await.unwrap_err());
     assert_eq!(error.to_string(), "s3://b refuses to list objects: No (PermanentRedirect, status 301)");
     assert!(error.help().unwrap().ends_with("AWS_REGION=eu-north-1"));
+
+    // If the region is right, the server is wrong.
+    let answers = vec![refusal(301, "x-amz-bucket-region: us-east-1\r\n", "PermanentRedirect")];
+    let (error, _) = against(answers, async |target, _| target.list(None).await.unwrap_err());
+    assert!(error.help().unwrap().starts_with("the bucket is on another server"));
 }
 
 #[test]

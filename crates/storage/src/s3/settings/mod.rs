@@ -15,6 +15,10 @@ use self::server::Endpoint;
 use self::syntax::{Assignment, DEFAULT_PROFILE};
 
 const DEFAULT_REGION: &str = "us-east-1";
+/// The locations of s3cmd that are older than the names of regions.
+const EARLY_LOCATIONS: [(&str, &str); 2] = [("US", DEFAULT_REGION), ("EU", "eu-west-1")];
+/// How the IDs of Amazon's temporary keys begin. Such a key works only with its token.
+const TEMPORARY_KEY_PREFIX: &str = "ASIA";
 
 /// What the file says.
 #[derive(Debug)]
@@ -49,12 +53,14 @@ impl Settings {
         let value = |meaning| profile.find(meaning).map(|it| it.value.to_owned());
         let key_id = value(Meaning::KeyId).ok_or("it lacks AWS_ACCESS_KEY_ID")?;
         let secret = Secret::new(value(Meaning::Secret).ok_or("it lacks AWS_SECRET_ACCESS_KEY")?);
-        let region = value(Meaning::Region).unwrap_or_else(|| DEFAULT_REGION.into());
+        let region = profile.region().map_or(DEFAULT_REGION, |(_, region)| region).to_owned();
         let named = server::choose(&profile)?;
         let is_virtual = match value(Meaning::AddressingStyle).map(|it| it.to_lowercase()).as_deref() {
-            // Amazon's certificate does not cover a bucket with a dot in its name.
             None | Some("auto") => {
-                named.is_none() && bucket.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'))
+                let is_asked_for = profile.find(Meaning::ForcesPathStyle).is_some_and(Assignment::is_off);
+                // A server's certificate does not cover a bucket with a dot in its name.
+                named.as_ref().is_none_or(|server| is_asked_for && !server.is_address())
+                    && bucket.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'))
             }
             Some("virtual") => true,
             Some("path") => false,
@@ -74,7 +80,7 @@ impl Settings {
         Ok(Self {
             key_id,
             secret,
-            token: value(Meaning::Token).map(Secret::new),
+            token: profile.token().map(|it| Secret::new(it.value.to_owned())),
             authorities: value(Meaning::Authorities),
             proxies: profile.proxies()?,
             region,
@@ -132,6 +138,30 @@ impl<'a> Profile<'a> {
     /// As in a shell, the last line counts.
     fn find(&self, meaning: Meaning) -> Option<&Assignment<'a>> {
         self.all(meaning).max_by_key(|it| (it.is_of_aws(), it.words.iter().any(|word| word == "AWS")))
+    }
+
+    /// Like [`Self::find`], for a name that has its meaning only in a profile of s3cmd, whose key is called `access_key`.
+    fn find_of_s3cmd(&self, meaning: Meaning) -> Option<&Assignment<'a>> {
+        self.find(Meaning::KeyId).filter(|key| key.words == ["ACCESS", "KEY"]).and(self.find(meaning))
+    }
+
+    /// The region, and the line that names it.
+    fn region(&self) -> Option<(usize, &'a str)> {
+        if let Some(region) = self.find(Meaning::Region) {
+            return Some((region.line, region.value));
+        }
+        let location = self.find_of_s3cmd(Meaning::BucketLocation)?;
+        let early = EARLY_LOCATIONS.iter().find(|(name, _)| name.eq_ignore_ascii_case(location.value));
+        Some((location.line, early.map_or(location.value, |(_, region)| region)))
+    }
+
+    /// The token of temporary credentials. Another service's token in the same file must not reach the server.
+    fn token(&self) -> Option<&Assignment<'a>> {
+        let is_temporary =
+            self.find(Meaning::KeyId).is_some_and(|key| key.value.starts_with(TEMPORARY_KEY_PREFIX));
+        self.find(Meaning::Token)
+            .or(self.find_of_s3cmd(Meaning::AccessToken))
+            .or(self.find(Meaning::BareToken).filter(|_| is_temporary))
     }
 
     fn proxies(&self) -> Result<Vec<(&'static str, Secret<String>)>, String> {

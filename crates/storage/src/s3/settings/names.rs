@@ -45,8 +45,16 @@ pub(super) enum Meaning {
     KeyId,
     Secret,
     Token,
+    /// s3cmd's name for the token. Scripts use it for other services too.
+    AccessToken,
+    /// The name for the token in the credentials of Amazon's instances and containers. Scripts use it for anything.
+    BareToken,
     Region,
+    /// s3cmd's name for the region.
+    BucketLocation,
     AddressingStyle,
+    /// rclone's switch between the styles of address.
+    ForcesPathStyle,
     Authorities,
     Server,
     Port,
@@ -68,6 +76,12 @@ impl Assignment<'_> {
             "ROOTUSER" if self.has(&["MINIO"]) => Meaning::KeyId,
             "ROOTPASSWORD" if self.has(&["MINIO"]) => Meaning::Secret,
             "SESSIONTOKEN" => Meaning::Token,
+            "ACCESSTOKEN" => Meaning::AccessToken,
+            "TOKEN" => Meaning::BareToken,
+            "BUCKETLOCATION" if self.value.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') => {
+                Meaning::BucketLocation
+            }
+            "FORCEPATHSTYLE" => Meaning::ForcesPathStyle,
             "REGION" | "DEFAULTREGION" | "REGIONNAME" => Meaning::Region,
             "ADDRESSINGSTYLE" => Meaning::AddressingStyle,
             "CABUNDLE" => Meaning::Authorities,
@@ -92,6 +106,11 @@ impl Assignment<'_> {
     pub fn is_of_aws(&self) -> bool {
         let names = ["ACCESSKEYID", "SECRETACCESSKEY", "SESSIONTOKEN", "REGION", "CABUNDLE", "ENDPOINTURL"];
         names.contains(&self.name_without_aws().as_str())
+    }
+
+    /// Whether the value turns a switch off.
+    pub fn is_off(&self) -> bool {
+        ["false", "no", "off", "0"].iter().any(|it| it.eq_ignore_ascii_case(self.value))
     }
 
     /// Whether the line gives the server of S3 alone, which in AWS's tools replaces that of all services.

@@ -7,6 +7,8 @@ use super::names::Meaning;
 use super::syntax::Assignment;
 
 const EXAMPLE: &str = "AWS_ENDPOINT_URL=https://s3.example.org";
+/// s3cmd writes this host whatever the region is, but Amazon serves only us-east-1 there.
+const HOST_OF_S3CMD: &str = "s3.amazonaws.com";
 /// A value with one of these endings is a file, and not a domain.
 const FILE_ENDINGS: &str = "age conf crt db env gz ini json key log pem service sh tar txt yaml yml";
 
@@ -51,6 +53,11 @@ impl Endpoint {
     /// The port, unless it is the usual one, which clients leave out of the signed header `Host`.
     pub fn unusual_port(&self) -> Option<u16> {
         self.port.filter(|port| *port != if self.has_tls == Some(false) { 80 } else { 443 })
+    }
+
+    /// Whether the host is an IP address, and not a name.
+    pub fn is_address(&self) -> bool {
+        self.host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
     }
 
     /// Whether both are one server, if one of them only leaves out its scheme.
@@ -108,8 +115,7 @@ pub(super) fn choose(profile: &Profile<'_>) -> Result<Option<Endpoint>, String> 
         }
     }
     let Some((_, server)) = named else { return require_amazon(profile).map(|()| None) };
-    // s3cmd writes this host whatever the region is.
-    Ok(Some(server).filter(|it| it.host != "s3.amazonaws.com" || it.has_tls.is_some()))
+    Ok(Some(server).filter(|it| it.host != HOST_OF_S3CMD || it.has_tls.is_some()))
 }
 
 /// The server in the lines with known names, and the first of those lines.
@@ -121,15 +127,15 @@ fn named(profile: &Profile<'_>) -> Result<Option<(usize, Endpoint)>, String> {
     let port = profile.find(Meaning::Port).map(|it| {
         it.value.parse::<u16>().map_err(|_| format!("the port in line {} is not a number", it.line))
     });
-    let is_off = |value: &str| ["false", "no", "off", "0"].iter().any(|it| it.eq_ignore_ascii_case(value));
-    let has_tls = profile.find(Meaning::UsesTls).map(|it| !is_off(it.value));
+    let has_tls = profile.find(Meaning::UsesTls).map(|it| !it.is_off());
     let mut found = None::<(usize, Endpoint)>;
     for assignment in lines {
         let line = assignment.line;
         let mut server = Endpoint::parse(assignment.value)
             .ok_or_else(|| format!("line {line} has no address of a server; write it like {EXAMPLE}"))?;
         // A whole URL says everything itself, and AWS's tools know no separate port or switch for TLS.
-        if server.has_tls.is_none() && !assignment.is_of_aws() && !assignment.is_for_s3_alone() {
+        let is_complete = server.has_tls.is_some() || assignment.is_of_aws() || assignment.is_for_s3_alone();
+        if !is_complete && server.host != HOST_OF_S3CMD {
             (server.has_tls, server.port) = (has_tls, server.port.or(port.clone().transpose()?));
         }
         match &mut found {
@@ -159,8 +165,8 @@ fn require_amazon(profile: &Profile<'_>) -> Result<(), String> {
     let is_foreign = |it: &&Assignment<'_>| match it.meaning() {
         Meaning::Provider => !it.value.eq_ignore_ascii_case("aws"),
         // Amazon's regions are called like eu-west-1.
-        Meaning::Region if profile.find(Meaning::Region).is_some_and(|used| used.line == it.line) => {
-            it.value.matches('-').count() < 2
+        Meaning::Region | Meaning::BucketLocation => {
+            profile.region().is_some_and(|(line, region)| line == it.line && region.matches('-').count() < 2)
         }
         meaning @ (Meaning::KeyId | Meaning::Secret) => {
             it.is_of_other_maker() && !profile.all(meaning).any(Assignment::is_of_aws)
@@ -193,15 +199,14 @@ fn mentions<'a>(assignment: &'a Assignment<'_>) -> impl Iterator<Item = Option<E
             };
         }
         let server = Endpoint::parse(word).filter(|_| !assignment.may_resemble_host())?;
-        let is_address = server.host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
         let is_name = server.host.contains(|c: char| c.is_ascii_alphabetic());
         let is_domain = server.host.rsplit_once('.').is_some_and(|(_, top)| {
             top.len() > 1
                 && !FILE_ENDINGS.split(' ').any(|ending| ending == top)
                 && top.chars().all(|c| c.is_ascii_alphabetic())
         });
-        let is_server =
-            is_address || is_name && (server.port.is_some() || is_domain || assignment.is_named_as_address());
+        let is_server = server.is_address()
+            || is_name && (server.port.is_some() || is_domain || assignment.is_named_as_address());
         is_server.then_some(Some(server))
     })
 }

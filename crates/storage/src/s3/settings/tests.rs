@@ -85,6 +85,54 @@ fn the_files_of_other_tools_are_read() {
 }
 
 #[test]
+fn a_profile_of_s3cmd_reaches_the_region_of_its_bucket() {
+    let read = |location: &str, host: &str, more: &str| {
+        let text = format!(
+            "[default]\naccess_key = id\naccess_token = \nbucket_location = {location}\nhost_base = {host}\n\
+             host_bucket = %(bucket)s.{host}\nsecret_key = se/cr=et\nsignurl_use_https = False\n\
+             simpledb_host = sdb.amazonaws.com\nuse_https = True\n{more}"
+        );
+        let found = Settings::parse(&text, "b").unwrap();
+        format!("{} {}", found.region, found.server)
+    };
+    for (location, more, region) in [
+        ("US", "", "us-east-1"),
+        ("EU", "", "eu-west-1"),
+        ("ap-south-1", "", "ap-south-1"),
+        ("ap-south-1", "use_https = False", "ap-south-1"),
+        ("ap-south-1", "AWS_REGION=eu-north-1", "eu-north-1"),
+    ] {
+        assert_eq!(
+            read(location, "s3.amazonaws.com", more),
+            format!("{region} https://b.s3.{region}.amazonaws.com/")
+        );
+    }
+    assert_eq!(read("fr-par", "s3.example.org", ""), "fr-par https://s3.example.org/");
+    assert_eq!(read(":cold", "s3.example.org", ""), "us-east-1 https://s3.example.org/");
+    check(&format!("{KEYS}endpoint = https://s3.amazonaws.com"), "https://s3.amazonaws.com");
+    check(&format!("{KEYS}BUCKET_LOCATION=cellar"), AMAZON);
+    check("access_key = id\nsecret_key = se/cr=et\nbucket_location = US", AMAZON);
+    check_refused(
+        "access_key = id\nsecret_key = hunter2\nbucket_location = fr-par",
+        "line 3 is not meant for Amazon",
+    );
+}
+
+#[test]
+fn only_the_token_of_the_keys_is_sent() {
+    let texts = [
+        "access_key = id\naccess_token = to/ken=\nsecret_key = secret",
+        "{\n  \"Code\" : \"Success\",\n  \"Type\" : \"AWS-HMAC\",\n  \"AccessKeyId\" : \"ASIA1\",\n  \
+         \"SecretAccessKey\" : \"secret\",\n  \"Token\" : \"to/ken=\",\n  \"Expiration\" : \"2027-01-05T03:00:00Z\"\n}",
+        "AWS_ACCESS_KEY_ID=ASIA1\nAWS_SECRET_ACCESS_KEY=secret\nAWS_SESSION_TOKEN=to/ken=\nTOKEN=other",
+    ];
+    for text in texts {
+        assert_eq!(Settings::parse(text, "b").unwrap().token.expect(text).expose(), "to/ken=");
+    }
+    check(&format!("{KEYS}TOKEN=hunter2\nACCESS_TOKEN=hunter2"), AMAZON);
+}
+
+#[test]
 fn nothing_goes_to_amazon_if_the_file_points_elsewhere() {
     let lines = [
         "AWS_ENDPIONT=http://minio.lan:9000",
@@ -172,6 +220,10 @@ fn both_styles_of_address() {
         "https://b.example.org",
         "",
     );
+    check("endpoint = example.org\nforce_path_style = false", "b", "https://b.example.org", "");
+    check("endpoint = example.org\nforce_path_style = true", "b", "https://example.org", "/b");
+    check("endpoint = example.org\nforce_path_style = false", "b.c", "https://example.org", "/b.c");
+    check("endpoint = http://10.0.0.1\nforce_path_style = false", "b", "http://10.0.0.1", "/b");
 }
 
 #[test]
