@@ -1,4 +1,4 @@
-# Fails if Kubernetes or a pinned program has a newer release, even one that is held back on purpose.
+# Fails if Kubernetes or a pinned program has a newer release that HELD_BACK in xtask/src/commands/upstream/newer.rs does not list.
 # This file has not run on a forge yet.
 name: versions
 

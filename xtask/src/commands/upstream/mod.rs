@@ -22,7 +22,7 @@ use crate::progress::Progress;
 const CHECK: Flag = Flag {
     name: "--check",
     value: None,
-    help: "list newer releases of all that is pinned; fail if there is one",
+    help: "list newer releases of all that is pinned; fail if one is not held back",
 };
 const OFFLINE: Flag = Flag {
     name: "--offline",
