@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster::api::schema::GoDuration;
-use kubeadm::observed::http_proxy::STORED;
+use kubeadm::context::http_proxy::STORED;
 use lifecycle::encryption::ProviderChoice;
 use lifecycle::settings::features::FoundFeatures;
 use serde_json::json;

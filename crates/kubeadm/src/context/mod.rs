@@ -1,9 +1,11 @@
 //! What every operation is given besides its request.
 
 pub mod difference;
+pub(crate) mod environment_file;
 pub mod event;
 mod failed_reads;
 pub mod finding;
+pub mod http_proxy;
 pub mod lock;
 pub mod question;
 pub mod rule;
@@ -22,8 +24,8 @@ use jiff::Timestamp;
 
 use crate::Event;
 use crate::context::event::Notice;
-use crate::observed::http_proxy::{self, ProxyVariables};
 use difference::Difference;
+use http_proxy::ProxyVariables;
 use rule::Rule;
 
 /// The name that the program was called by, which decides how strict it is.

@@ -11,7 +11,6 @@ pub mod encryption;
 pub mod etcd;
 pub mod evidence;
 pub mod facts;
-pub mod http_proxy;
 pub mod kubelet_service;
 pub mod kubelet_settings;
 pub mod kubewright_release;

@@ -6,8 +6,11 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
-use host::Observe;
 use host::service::Query;
+use host::{HostError, Observe};
+
+use crate::context::environment_file::variables;
+use crate::context::http_proxy;
 
 /// A service that systemd has loaded. It has no `Debug`, because its environment may hold secrets.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -89,6 +92,15 @@ impl Service {
         value(self.words(), names)
     }
 
+    /// Whether the unit gives the service an HTTP proxy other than the one that Kubewright has stored.
+    pub fn has_own_proxy(&self, host: &dyn Observe) -> Result<bool, HostError> {
+        let mut own: Vec<_> = self.unit_environment.clone().into_iter().collect();
+        for path in self.environment_files.iter().filter(|path| *path != Path::new(http_proxy::STORED)) {
+            own.extend(http_proxy::of_file(host, path)?);
+        }
+        Ok(http_proxy::names_proxy(&own))
+    }
+
     /// The path of the program, if it has this name.
     pub fn program(&self, name: &str) -> Option<&Path> {
         let mut programs = self.planned.first().into_iter().chain(self.running.first()).map(Path::new);
@@ -115,26 +127,6 @@ pub(crate) fn value<'a>(words: &'a [String], names: &[&str]) -> Option<&'a str> 
         None => names.contains(&word.as_str()).then(|| words.get(index + 1).map(String::as_str))?,
     };
     words.iter().enumerate().filter_map(value).next_back()
-}
-
-/// The assignments in an `EnvironmentFile`: see systemd.exec(5).
-pub fn variables(text: &str) -> Vec<(String, String)> {
-    let text = text.replace("\r\n", "\n").replace("\\\n", "");
-    let mut lines = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';']));
-    let mut found = Vec::new();
-    while let Some((name, value)) = lines.find_map(|line| line.split_once('=')) {
-        let mut value = value.trim_start().to_owned();
-        if let Some(quote) = value.chars().next().filter(|it| matches!(it, '"' | '\'')) {
-            let mut is_open = value.matches(quote).count() == 1;
-            while is_open && let Some(line) = lines.next() {
-                value.extend(["\n", line]);
-                is_open = !line.contains(quote);
-            }
-            value = shlex::split(&value).map_or(value, |words| words.join(" "));
-        }
-        found.push((name.trim_end().to_owned(), value));
-    }
-    found
 }
 
 /// `$NAME` becomes any number of words, and `${NAME}` a part of one: see "Command lines" in systemd.service(5).

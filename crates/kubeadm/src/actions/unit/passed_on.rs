@@ -8,7 +8,7 @@ use host::{HostError, Observe};
 use super::timer::{Timer, environment_file};
 use super::{Variables, proof};
 use crate::Context;
-use crate::observed::http_proxy::{of_process, with_stored};
+use crate::context::http_proxy::{of_process, with_stored};
 use crate::observed::service::{Service, is_self};
 
 /// The variables for the programs of an installed timer. In its service, or in that of one of its `relatives`, they are those that

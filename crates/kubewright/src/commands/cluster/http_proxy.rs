@@ -2,7 +2,7 @@
 
 use cluster::api::http_proxy::HttpProxy;
 use fleet::file::ClusterFile;
-use kubeadm::observed::http_proxy::{ProxyTrouble, names_proxy};
+use kubeadm::context::http_proxy::{ProxyTrouble, names_proxy};
 use kubeadm::{Context, Environment, Event};
 
 use crate::commands::{Command, Failure};

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use cluster::api::http_proxy::HttpProxy;
 use host::{Code, ShellWord};
-use kubeadm::observed::http_proxy::{
-    OUTSIDE_SERVER, ProxyTrouble, connect, has_own, names_proxy, of_file, of_process, stored,
+use kubeadm::context::http_proxy::{
+    OUTSIDE_SERVER, ProxyTrouble, connect, names_proxy, of_file, of_process, stored,
 };
 use kubeadm::observed::service::Service;
 
@@ -41,7 +41,7 @@ fn proxy_of_containerd(look: &Look<'_>) -> Option<Fault> {
     Some(match trouble {
         ProxyTrouble::Unreachable(_) => failing.decide("start the proxy, or let this node reach it"),
         ProxyTrouble::Unauthorized
-            if look.observed("the unit of containerd", has_own(look.host, &service))? =>
+            if look.observed("the unit of containerd", service.has_own_proxy(look.host))? =>
         {
             failing.inspect(
                 "correct the credentials in containerd's settings, and restart it",

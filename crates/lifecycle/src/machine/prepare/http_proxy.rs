@@ -16,7 +16,7 @@ use kubeadm::actions::bundled::doing;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::node::known_runtime;
 use kubeadm::context::event::{Notice, Warning, WarningPrefix};
-use kubeadm::observed::http_proxy::{STORED, has_own, names_proxy, of_process, require_working, stored};
+use kubeadm::context::http_proxy::{STORED, names_proxy, of_process, require_working, stored};
 use kubeadm::observed::service::Service;
 use kubeadm::situation::{Operation, Permit};
 use serde::{Deserialize, Serialize};
@@ -80,7 +80,7 @@ impl ProxyPlan {
         let exemption = match &service {
             _ if setting.proxy().is_none() => None,
             _ if facts.other_runtime().is_some() => Some(RuntimeExemption::OtherRuntime),
-            Some(service) if has_own(host, service)? => Some(RuntimeExemption::OwnProxy),
+            Some(service) if service.has_own_proxy(host)? => Some(RuntimeExemption::OwnProxy),
             // systemd can give all services a proxy, which only their processes show.
             Some(Service { process: Some(process), .. }) if !had_drop_in && !awaits_restart => {
                 names_proxy(&of_process(host, process)?).then_some(RuntimeExemption::OwnProxy)
@@ -186,7 +186,7 @@ pub async fn set(
 pub(super) fn warn_of_variable(context: Context<'_>) -> Result<(), HostError> {
     let host = context.host;
     if names_proxy(&context.environment.proxies)
-        && !Service::observe(host, CONTAINERD).map_or(Ok(false), |it| has_own(host, &it))?
+        && !Service::observe(host, CONTAINERD).map_or(Ok(false), |it| it.has_own_proxy(host))?
     {
         let message = "HTTPS_PROXY applies only to this run, so containerd will pull images without a proxy. To store the proxy, give \
              it to --http-proxy of `kubewright node prepare`, or to httpProxy in the cluster file";

@@ -5,7 +5,7 @@ use std::path::Path;
 use cluster::api::http_proxy::HttpProxySetting;
 use host::Secret;
 use kubeadm::Environment;
-use kubeadm::observed::http_proxy::require_working;
+use kubeadm::context::http_proxy::require_working;
 use lifecycle::machine::prepare::{Preparation, http_proxy, is_in_use};
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! The HTTP proxy of a host: the one that `node prepare` has stored, the one that containerd has, and whether a proxy works.
+//! The HTTP proxy of a host: the one that `node prepare` has stored, those that files and processes name, and whether a proxy works.
 //!
 //! The stored proxy never becomes part of [`crate::Environment`], because kubeadm copies those variables into manifests.
 
@@ -11,7 +11,7 @@ use cluster::artifacts::environment::is_proxy_variable;
 use host::probe::{Probe, ProbeError, ProbeOrigin};
 use host::{HostError, Observe, Secret};
 
-use super::service::{Service, variables};
+use super::environment_file::variables;
 
 /// The private file with the variables of the stored proxy, in the format of systemd's `EnvironmentFile`.
 pub const STORED: &str = "/etc/kubewright/http-proxy.env";
@@ -55,15 +55,6 @@ pub fn of_process(host: &dyn Observe, directory: &Path) -> Result<ProxyVariables
     let text = String::from_utf8_lossy(text.expose());
     let pairs = text.split('\0').filter_map(|assignment| assignment.split_once('='));
     Ok(pairs.map(|(name, value)| (name.into(), value.into())).collect())
-}
-
-/// Whether the unit of a service gives it a proxy that is not the stored one.
-pub fn has_own(host: &dyn Observe, service: &Service) -> Result<bool, HostError> {
-    let mut own: ProxyVariables = service.unit_environment.clone().into_iter().collect();
-    for path in service.environment_files.iter().filter(|path| *path != Path::new(STORED)) {
-        own.extend(of_file(host, path)?);
-    }
-    Ok(names_proxy(&own))
 }
 
 /// Why a proxy does not work.
