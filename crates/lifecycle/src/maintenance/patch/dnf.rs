@@ -28,7 +28,11 @@ pub(super) fn skipped(host: &dyn Observe, words: &[String]) -> Result<Vec<String
     let answer = host.query(Query::DnfUpgradeTrial(words))?;
     // A transaction that was declined has the same status as an error, but only it has a table.
     let Some((table, _)) = answer.stdout.split_once("\nTransaction Summary") else {
-        return if answer.success { Ok(Vec::new()) } else { Err(failure("dnf upgrade --assumeno", answer)) };
+        return if answer.success {
+            Ok(Vec::new())
+        } else {
+            Err(failure(&format!("dnf upgrade {}", words.join(" ")), answer))
+        };
     };
     // A row begins with a space. An older update of a skipped package may be in both parts.
     let names = |part: &str| -> Vec<String> {

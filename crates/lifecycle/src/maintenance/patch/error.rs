@@ -32,6 +32,8 @@ pub enum PatchError {
     NoSolution(#[source] HostError),
     #[error("{unit} ran replaced code, and its restart has failed")]
     NotRestarted { unit: String, source: HostError },
+    #[error("{unit} ran replaced code, and has failed after its restart")]
+    NotRunning { unit: String },
     #[error("the host was told to reboot, and has the same boot ID as before")]
     NotRebooted,
     #[error("the node is not back after {minutes} minutes: {lack}")]
@@ -62,6 +64,7 @@ impl Explain for PatchError {
             | Self::SourceUnread(_)
             | Self::NoSolution(_) => Code("patch.packages"),
             Self::NotRestarted { .. }
+            | Self::NotRunning { .. }
             | Self::NotRebooted
             | Self::NotBack { .. }
             | Self::Failed { .. }
@@ -75,7 +78,7 @@ impl Explain for PatchError {
             Self::NoManager => "name your own command for the updates after two dashes: -- COMMAND".into(),
             Self::NoSources => "add the sources of the distribution, and run the command again".into(),
             Self::SourceUnread(_) => "make the source reachable, or disable it, and run the command again".into(),
-            Self::NoSolution(_) => "hold the package whose update causes the conflict, and run the command again".into(),
+            Self::NoSolution(_) => "try the package manager's command on that host to see the conflict; hold those packages, and run this command again".into(),
             Self::PackagesLocked { .. } => "wait until it has ended, and run the command again".into(),
             Self::Host(_) | Self::Node(_) | Self::Change(_) | Self::Refresh(_) => return self.inner()?.help(),
             _ => "see on that host: journalctl --unit kubewright-patch. Fix the cause, and run the command again; or give up there: \

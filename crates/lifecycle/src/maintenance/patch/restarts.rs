@@ -21,6 +21,8 @@ use super::processes::{self, FIRST_PROCESS, HostProcess};
 const MANAGER: &str = "systemd";
 const MANAGER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const MANAGER_POLLS: usize = 60;
+/// A service that rejects its configuration ends within this time.
+const START_FAILURE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The beginnings of the names of units that the node depends on.
 const ESSENTIAL_UNITS: [&str; 5] = ["etcd", "containerd", "crio", "cri-docker", "kubewright-"];
 /// The unit of these programs is essential, whatever its name is.
@@ -87,6 +89,20 @@ pub(super) fn restart(host: &dyn Host, unit: &str) -> Result<(), PatchError> {
             break;
         }
         host.sleep(MANAGER_POLL_INTERVAL);
+    }
+    Ok(())
+}
+
+/// Fails if a unit has failed right after its restart. systemd takes most services for started as soon as they have a process.
+pub(super) fn require_running(host: &dyn Host, units: &BTreeSet<String>) -> Result<(), PatchError> {
+    if !units.is_empty() {
+        host.sleep(START_FAILURE_TIMEOUT);
+    }
+    for unit in units.iter().filter(|unit| *unit != MANAGER) {
+        // A service in a restart loop is `activating`. One that is `inactive` has ended without an error.
+        if matches!(host.query(Query::ServiceActive(unit))?.stdout.trim(), "failed" | "activating") {
+            return Err(PatchError::NotRunning { unit: unit.clone() });
+        }
     }
     Ok(())
 }

@@ -139,7 +139,7 @@ fn restart_outdated(context: Context<'_>, note: &mut PatchNote) -> Result<(), Pa
         note.save(context)?;
         restarts::restart(context.host, &outdated.unit)?;
     }
-    Ok(())
+    restarts::require_running(context.host, &note.restarted)
 }
 
 async fn reboot(

@@ -127,3 +127,16 @@ fn code_that_others_have_replaced_is_work_only_if_a_restart_is_due() {
     assert_eq!((due.has_work(), due.reboots, due.summary().as_str()), (true, false, "restart systemd"));
     assert_eq!(plan(host, Reboot::Always).summary(), "reboot");
 }
+
+#[test]
+fn a_service_that_fails_after_its_restart_fails_the_patch() {
+    for (state, is_running) in
+        [("active", true), ("inactive", true), ("failed", false), ("activating", false)]
+    {
+        let mut host = FakeHost::ready();
+        host.says(r#"ServiceActive("kubelet.service")"#, output(state == "active", state));
+        let units = BTreeSet::from(["kubelet.service".into(), MANAGER.into()]);
+        let checked = Testbed::new(host).run(async |context| require_running(context.host, &units)).0;
+        assert_eq!(checked.is_ok(), is_running, "{state}");
+    }
+}
