@@ -9,6 +9,8 @@
 
 #[path = "fleet/batches.rs"]
 mod batches;
+#[path = "fleet/clouds.rs"]
+mod clouds;
 #[path = "fleet/dense_input.rs"]
 mod dense_input;
 #[path = "fleet/machines.rs"]
@@ -68,7 +70,13 @@ impl Stage {
         // A test can install a copy of the program, to put builds for other processors beside it.
         let installed = Some(self.path("kubewright")).filter(|program| program.exists());
         let mut command = Command::new(installed.unwrap_or_else(|| env!("CARGO_BIN_EXE_kubewright").into()));
-        command.args(words.split(' ')).current_dir(self.path(directory)).env_clear();
+        // As in a shell, the first words may set variables.
+        let variables: Vec<(&str, &str)> = words.split(' ').map_while(|word| word.split_once('=')).collect();
+        command
+            .args(words.split(' ').skip(variables.len()))
+            .current_dir(self.path(directory))
+            .env_clear()
+            .envs(variables);
         command.env("PATH", search).env("HOME", home).output().unwrap()
     }
 

@@ -98,6 +98,9 @@ pub const CAMPAIGNS: &[Command] = &[
         .results("Zones")
         .time("15 min")
         .example("--walk"),
+    Command::campaign("cloud-modules", cloud_modules::FLAGS, cloud_modules::run)
+        .about("the provider for OpenTofu resumes and refuses with a user's own module; the module for GCE is planned with mocked resources")
+        .time("1 min"),
     Command::campaign("thin-hosts", thin_hosts::FLAGS, thin_hosts::run)
         .about("`cluster plan` on a hundred hosts with only an SSH server, some of them hostile")
         .time("2 min")

@@ -7,6 +7,7 @@ pub mod all;
 mod bench;
 pub mod build;
 pub mod campaigns;
+mod cloud_modules;
 mod cluster_file;
 mod components;
 mod conformance;

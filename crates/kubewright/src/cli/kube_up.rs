@@ -2,11 +2,19 @@
 
 use super::Invocation;
 
-/// Each variable with the flag that it sets. If two variables set the same flag, the first one wins.
-pub const VARIABLES: [(&str, &str); 5] = [
-    ("KUBERNETES_PROVIDER", "provider"),
-    ("KUBE_GCE_ZONE", "zone"),
-    ("KUBE_AWS_ZONE", "zone"),
+const PROVIDER: &str = "KUBERNETES_PROVIDER";
+const GCE_ZONE: &str = "KUBE_GCE_ZONE";
+const AWS_ZONE: &str = "KUBE_AWS_ZONE";
+const MULTIZONE: &str = "MULTIZONE";
+
+/// Each variable with the flag that it sets, if any. If two variables set the same flag, the first one wins.
+pub const VARIABLES: [(&str, &str); 8] = [
+    (PROVIDER, "provider"),
+    (GCE_ZONE, "zone"),
+    (AWS_ZONE, "zone"),
+    (MULTIZONE, ""),
+    ("KUBE_USE_EXISTING_MASTER", "use-existing-control-plane"),
+    ("MASTER_INTERNAL_IP", "control-plane-address"),
     ("KUBE_SUBNET_CIDR", "subnet"),
     ("NUM_NODES", "workers"),
 ];
@@ -18,9 +26,18 @@ impl Invocation {
         if !COMMANDS.contains(&self.command.as_slice()) {
             return Ok(());
         }
+        let value_of = |variable: &str| {
+            values.iter().find(|(name, _)| name == variable).map(|(_, value)| value.as_str())
+        };
+        if value_of(MULTIZONE).is_some_and(|value| value != "true") {
+            self.notices.push(format!(
+                "note: {MULTIZONE} cannot be turned off; nodes always get the labels of their zones"
+            ));
+        }
+        let has_aws_zone = value_of(PROVIDER) == Some("aws") && value_of(AWS_ZONE).is_some();
         for (variable, flag) in VARIABLES {
-            let Some((_, value)) = values.iter().find(|(name, _)| name == variable) else { continue };
-            if self.flags.is_typed(flag) {
+            let Some(value) = value_of(variable) else { continue };
+            if self.flags.is_typed(flag) || variable == GCE_ZONE && has_aws_zone {
                 continue;
             }
             self.flags.give(flag, value).map_err(|e| format!("{variable}={value:?} is not valid: {e}"))?;
@@ -61,6 +78,14 @@ mod tests {
         check("cluster up", "us-central1-a", 3);
         check("cluster up --zone b", "b", 2);
         check("cluster down", "us-central1-a", 1);
+        let both = [
+            ("KUBE_GCE_ZONE", "us-central1-a"),
+            ("KUBE_AWS_ZONE", "us-west-2a"),
+            ("KUBERNETES_PROVIDER", "aws"),
+        ];
+        let mut on_aws = run("cluster down");
+        on_aws.read_variables(&both.map(|(name, value)| (name.to_owned(), value.to_owned()))).unwrap();
+        assert_eq!(on_aws.flags.string(names::ZONE), "us-west-2a");
         let mut other = run("cluster plan c.yaml");
         other.read_variables(&values).unwrap();
         assert!(other.notices.is_empty());

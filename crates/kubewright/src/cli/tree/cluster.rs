@@ -218,7 +218,11 @@ const ZONE: Flag = Flag::text("zone", "", "Zone of the machines.");
 const MACHINES: &[Flag] = &[
     ZONE,
     Flag::text("region", "", "Region of the zone."),
-    Flag::text("subnet", "", "Network for the machines, if the provider needs one."),
+    Flag::text(
+        "subnet",
+        "",
+        "Network for the machines, if the provider needs one. For aws and gce, an IPv4 range.",
+    ),
     Flag::int32("workers", 0, "Number of worker nodes in this zone."),
     YES,
 ];
@@ -229,13 +233,18 @@ const EXCEPT: Flag = Flag::list(
     "Machines that the provider lists, but that are of another cluster. They stay.",
 );
 
+const USE_EXISTING_CONTROL_PLANE: Flag =
+    Flag::switch("use-existing-control-plane", "Refuse to create or delete a control-plane node.");
+
 const UP: Command = Command::run(
     Task::Cluster(Cluster::Up),
     "up [file]",
     "Create machines, and a cluster of them",
     &[
         &[
-            Flag::text("provider", "", "Who creates the machines: 'local' for test machines on this host, or a program."),
+            Flag::text("provider", "", "Who creates the machines: 'aws' or 'gce' with OpenTofu, 'local' for test machines on this host, or a program."),
+            USE_EXISTING_CONTROL_PLANE,
+            Flag::text("control-plane-address", "", "For aws and gce: refuse unless this is the internal address of a control-plane node."),
             Flag::int32("control-planes", 0, "Number of control-plane nodes in this zone. Default: 1 for a new cluster."),
             Flag::text("bundle", "", "Bundle with Kubernetes, for a new cluster."),
             Flag::switch("dry-run", "Only print what the provider would be asked for."),
@@ -254,8 +263,8 @@ zone, or if it was interrupted: machines that exist are used.
 With --batch-size, the provider is asked for one batch at a time. The machines that it delivers join, and the others are part of the next
 batch. After five incomplete batches without a further machine, the exit status is 10.
 
-A provider is a program that is called with the word list, create or delete, and gets JSON on standard input. See the guide 'A cluster
-from one file'."#,
+A provider is a program that is called with the word list, create or delete, and gets JSON on standard input. See the guides 'A cluster
+from one file' and 'Zones on AWS and GCE'."#,
 )
 .example(
     r#"  # A cluster on this host, over two zones
@@ -275,7 +284,7 @@ const DOWN: Command = Command::run(
     Task::Cluster(Cluster::Down),
     "down [file]",
     "Delete the machines of a zone, or of the whole cluster",
-    &[&[ZONE, EXCEPT, ALLOW_QUORUM_LOSS, YES], EVENT_OUTPUT],
+    &[&[ZONE, EXCEPT, USE_EXISTING_CONTROL_PLANE, ALLOW_QUORUM_LOSS, YES], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
 .long(

@@ -6,6 +6,7 @@
 
 mod arrival;
 mod batches;
+mod clouds;
 mod departure;
 mod listed;
 
@@ -14,6 +15,7 @@ use std::path::{Path, PathBuf};
 use cluster::artifacts::layout::THIS_PROGRAM;
 use fleet::FleetError;
 use fleet::file::{MachineProvider, Role};
+use fleet::provider::cloud::Cloud;
 use fleet::provider::{Machine, Provider};
 use fleet::record::FileRecord;
 use pki::BootstrapToken;
@@ -58,32 +60,42 @@ fn available(provider: MachineProvider) -> Result<MachineProvider, Failure> {
     if IS_MAC && provider.program == LOCAL { Err(needs_linux("--provider local")) } else { Ok(provider) }
 }
 
-fn open(provider: &MachineProvider) -> Provider {
+/// Returns the provider of the cluster file at `path`.
+fn open(path: &Path, provider: &MachineProvider) -> Provider {
     let words = match provider.program.as_str() {
         LOCAL => [THIS_PROGRAM, "dev", "provider"].map(str::to_owned).to_vec(),
+        _ if Cloud::of(provider).is_some() => vec![clouds::program(path, provider).display().to_string()],
         program => vec![program.to_owned()],
     };
     Provider { words, cluster: provider.cluster.clone() }
 }
 
-/// Returns the provider and the cluster's name there, from the file or else from `--provider`.
+/// Returns the provider and the cluster's name there, from the file or else from `--provider`. Only for a new cluster does the name of
+/// a cloud mean its module; otherwise it is the name of a program.
 fn chosen(
     command: &Command<'_>,
     path: &Path,
     provider: Option<MachineProvider>,
+    is_new: bool,
 ) -> Result<MachineProvider, Failure> {
     let named = command.invocation.flags.string(names::PROVIDER);
+    let is_named = |provider: &MachineProvider| {
+        named == provider.program || Cloud::of(provider).is_some_and(|cloud| cloud.name == named)
+    };
     match provider {
-        Some(provider) if named.is_empty() || named == provider.program => available(provider),
+        Some(provider) if named.is_empty() || is_named(&provider) => available(provider),
         Some(provider) => Err(usage(
             format!("the machines of this cluster are made by {}", provider.program),
             "leave out --provider",
         )),
         None if named.is_empty() => {
-            let help = "add --provider local for test machines on this host, or --provider PROGRAM";
+            let help = "add --provider with aws, gce, a program, or local for test machines on this host";
             Err(usage("nobody is named who makes the machines", help))
         }
-        None => available(MachineProvider { program: named.to_owned(), cluster: new_name(path)? }),
+        None => match Cloud::named(named).filter(|_| is_new) {
+            Some(cloud) => Ok(cloud.provider(&new_name(path)?)),
+            None => available(MachineProvider { program: named.to_owned(), cluster: new_name(path)? }),
+        },
     }
 }
 
@@ -116,7 +128,7 @@ fn machines(command: &Command<'_>, role: Role, count: usize) -> Result<Vec<Machi
         zone: zone.clone(),
         region: given(names::REGION),
         subnet: given(names::SUBNET),
-        ssh: None,
+        ..Machine::default()
     };
     let machines: Vec<Machine> = (1..=count).map(machine).collect();
     match machines.first().and_then(|machine| machine.host().fault()) {

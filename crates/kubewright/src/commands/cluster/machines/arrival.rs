@@ -5,11 +5,13 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use fleet::FleetError;
 use fleet::batches::Batches;
 use fleet::converge::Scope;
 use fleet::draft::{Login, from_addresses};
 use fleet::file::{API_VERSION, ClusterFile, HostSpec, Hosts, KIND, MachineProvider, Role, State};
 use fleet::hosts::{Arrival, Dated};
+use fleet::provider::cloud::Cloud;
 use fleet::provider::{Answer, Machine};
 use fleet::record::{FileRecord, by_hand};
 use host::Code;
@@ -18,7 +20,9 @@ use serde_json::{Value, json};
 use super::batches::in_batches;
 use super::departure::dismiss;
 use super::listed::{Listed, foreign_nodes, refuse_names};
-use super::{agree, beyond, chosen, count, existing, failed, machines, names_of, open, path, unnamed};
+use super::{
+    agree, beyond, chosen, clouds, count, existing, failed, machines, names_of, open, path, unnamed,
+};
 use crate::cli::names;
 use crate::commands::bundle::{file_name, version_at_hand};
 use crate::commands::cluster::operator::convergence;
@@ -35,17 +39,33 @@ pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
     let path = path(command);
     let record = FileRecord::read(command.context, &path)?;
     let hosts = record.as_ref().map(FileRecord::hosts).transpose()?;
-    let provider = chosen(command, &path, hosts.as_ref().and_then(|hosts| hosts.provider()))?;
+    let is_new = hosts.as_ref().is_none_or(|hosts| hosts.present().next().is_none());
+    let provider = chosen(command, &path, hosts.as_ref().and_then(|hosts| hosts.provider()), is_new)?;
     let (mut control_planes, workers) =
         (count(command, names::CONTROL_PLANES)?, count(command, names::WORKERS)?);
-    if hosts.as_ref().is_none_or(|hosts| hosts.present().next().is_none()) {
+    if is_new {
         control_planes = control_planes.max(1);
+    }
+    if control_planes > 0 && command.invocation.flags.bool(names::USE_EXISTING_CONTROL_PLANE) {
+        let (reason, help) = if is_new {
+            (
+                format!("{} has no control plane yet", path.display()),
+                "name the file of the cluster, or create its first zone without",
+            )
+        } else {
+            ("--control-planes asks for more control-plane nodes".to_owned(), "add them without")
+        };
+        return Err(usage(
+            reason,
+            &format!("{help} --use-existing-control-plane and KUBE_USE_EXISTING_MASTER"),
+        ));
     }
     let mut wanted = machines(command, Role::ControlPlane, control_planes)?;
     wanted.extend(machines(command, Role::Worker, workers)?);
     if wanted.is_empty() {
         return Err(usage("no machine was asked for", "add --workers 3"));
     }
+    let unwritten_module = clouds::prepare(command, &path, hosts.as_ref(), &provider, &mut wanted)?;
     if command.invocation.flags.bool(names::DRY_RUN) {
         let request = json!({ "cluster": provider.cluster, "machines": wanted });
         let text = format!("{} create\n{request:#}\n", provider.program);
@@ -53,6 +73,9 @@ pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
         return Ok(());
     }
     let (record, strangers) = match record {
+        record if unwritten_module.is_some() => {
+            (record.unwrap_or(FileRecord { path, text: String::new() }), Vec::new())
+        }
         Some(record) => {
             let listed = Listed::look(command, &record, &provider, &[], false)?;
             listed.refuse_taken(&record.path, &wanted)?;
@@ -60,13 +83,16 @@ pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
             (record, strangers)
         }
         None => {
-            refuse_existing(&provider)?;
+            refuse_existing(&path, &provider)?;
             (FileRecord { path, text: String::new() }, Vec::new())
         }
     };
     check_size(command, &record, &provider, &wanted)?;
     let question = format!("Create the machines {}, and make them nodes.", names_of(&wanted));
     agree(command, &(question + &beyond(&record.path, &strangers)))?;
+    if let Some(cloud) = unwritten_module {
+        clouds::install(command, cloud, &record.path, &provider)?;
+    }
     welcome(command, record, &provider, &wanted, &strangers, batches)
 }
 
@@ -94,6 +120,9 @@ pub(in super::super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
     let mut free = machines(command, Role::Worker, count + wanted.len())?;
     free.retain(|machine| wanted.iter().all(|it| it.name != machine.name));
     free.truncate(count - wanted.len());
+    if let Some(cloud) = Cloud::of(&provider) {
+        cloud.place(&mut free, &listed.machines).map_err(failed)?;
+    }
     wanted.extend(free);
     listed.refuse_taken(&record.path, &wanted)?;
     let strangers = strangers(&record, &wanted, &listed)?;
@@ -104,8 +133,8 @@ pub(in super::super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
 }
 
 /// Fails if the provider already lists machines for a cluster that is new.
-fn refuse_existing(provider: &MachineProvider) -> Result<(), Failure> {
-    let listed = open(provider).list().map_err(failed)?.machines;
+fn refuse_existing(path: &Path, provider: &MachineProvider) -> Result<(), Failure> {
+    let listed = open(path, provider).list().map_err(failed)?.machines;
     if listed.is_empty() {
         return Ok(());
     }
@@ -164,7 +193,7 @@ fn welcome(
         Some(batches) => in_batches(command, record, provider, wanted, strangers, batches)?,
         None => {
             announce(command, &mut record, provider, wanted, strangers)?;
-            let mut answer = open(provider).create(wanted).map_err(failed)?;
+            let mut answer = open(&record.path, provider).create(wanted).map_err(failed)?;
             answer.machines.retain(|machine| wanted.iter().any(|it| it.name == machine.name));
             admit(command, &mut record, provider, &answer, &[], None)?
         }
@@ -216,7 +245,10 @@ pub(super) fn admit(
         } else {
             enlist(record, &new)
         };
-        let text = text.ok_or_else(|| unwritten(&record.path, &answer.machines))?;
+        let mut text = text.ok_or_else(|| unwritten(&record.path, &answer.machines))?;
+        if record.hosts()?.present().next().is_none() {
+            text = with_manifests(command, &record.path, text, answer)?;
+        }
         let mut file = parse(command, &record.path, &text)?;
         // Machines that were announced and not delivered have no address to connect to.
         file.hosts.retain(|host| host.state == State::Present || !awaited.contains(host.name.as_str()));
@@ -241,6 +273,25 @@ pub(super) fn admit(
         file.check_pod_range(&record.path, later.len()).map_err(failed)?;
     }
     convergence(command, &record.path, batches).apply_confirmed(&file, &Scope::Arriving)
+}
+
+/// Appends the provider's add-ons to the file of a new cluster, unless the file has chosen its own.
+fn with_manifests(
+    command: &Command<'_>,
+    path: &Path,
+    text: String,
+    answer: &Answer,
+) -> Result<String, Failure> {
+    let directory =
+        command.context.host.canonical(clouds::directory(path)).map_err(FleetError::Host).map_err(failed)?;
+    let entries = answer.manifests(&directory.unwrap_or_default());
+    if entries.is_empty() || yaml::parse(&text).is_ok_and(|file| file.root.get("manifests").is_some()) {
+        return Ok(text);
+    }
+    let field = yaml::to_string(&json!({ "manifests": entries }));
+    Ok(format!(
+        "{text}\n# Add-ons, in the order in which they are applied. The machines need these.\n{field}"
+    ))
 }
 
 fn unwritten(path: &Path, machines: &[Machine]) -> Failure {

@@ -37,7 +37,7 @@ pub(super) fn in_batches(
     while !left.is_empty() {
         let batch = next_batch(&left, &present, batches.size.get());
         announce(command, &mut record, provider, &batch, strangers)?;
-        let (mut answer, refusal) = open(provider).create_once(&batch).map_err(failed)?;
+        let (mut answer, refusal) = open(&record.path, provider).create_once(&batch).map_err(failed)?;
         answer.machines.retain(|machine| batch.iter().any(|it| it.name == machine.name));
         let has_arrived = |machine: &Machine| answer.machines.iter().any(|it| it.name == machine.name);
         // The endpoint of a new cluster depends on the number of its control-plane nodes, so they come together.

@@ -34,6 +34,12 @@ pub(in super::super) fn down(command: &Command<'_>) -> Result<(), Failure> {
         return Ok(());
     }
     let rules = |machines: &[Machine]| machines.iter().any(|machine| machine.role == Role::ControlPlane);
+    if rules(&going) && command.invocation.flags.bool(names::USE_EXISTING_CONTROL_PLANE) {
+        let message =
+            format!("the control plane is to stay, but these machines include it: {}", names_of(&going));
+        let help = "name another zone with --zone, or leave out --use-existing-control-plane and KUBE_USE_EXISTING_MASTER";
+        return Err(Failure::refused(Code("cluster.down-order"), message, help));
+    }
     if !staying.is_empty() && rules(&going) && !rules(&staying) {
         let mut zones: Vec<&str> = staying.iter().filter_map(|machine| machine.zone.as_deref()).collect();
         zones.dedup();
@@ -153,7 +159,7 @@ fn delete(
     record.save(command.context, text)?;
     for group in groups.iter().filter(|group| !group.is_empty()) {
         let names: Vec<String> = group.iter().map(|machine| machine.name.clone()).collect();
-        open(provider).delete(&names).map_err(failed)?;
+        open(&record.path, provider).delete(&names).map_err(failed)?;
     }
     forget(command, record, &all)
 }

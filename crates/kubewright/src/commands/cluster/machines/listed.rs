@@ -46,7 +46,7 @@ impl Listed {
         others: &[String],
         is_whole: bool,
     ) -> Result<Self, Failure> {
-        let mut all = open(provider).list().map_err(failed)?.machines;
+        let mut all = open(&record.path, provider).list().map_err(failed)?.machines;
         // With a mistyped name, the machine that was meant to stay would be deleted.
         if let Some(name) = others.iter().find(|name| all.iter().all(|machine| machine.name != **name)) {
             let message = format!("{} lists no machine {name}", provider.program);
