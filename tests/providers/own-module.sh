@@ -65,5 +65,6 @@ step 'The last machine takes everything with it.'
 succeeds delete w1 w10 w2
 has_servers w3
 succeeds delete w3
+succeeds delete w3
 answers 'no machine is left' '.machines == []'
 jq -e '.resources == []' module/terraform.tfstate >/dev/null || fail 'the state has resources'
