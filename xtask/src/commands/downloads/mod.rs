@@ -28,6 +28,8 @@ use crate::error::Error;
 pub const FLAGS: &[Flag] = &[BUILD];
 
 const CLUSTER: &str = "downloads";
+/// The Go module of containerd 2.
+pub const CONTAINERD_MODULE: &str = "github.com/containerd/containerd/v2";
 
 /// The download paths of the pinned programs, with made-up versions.
 const RUNC: &str = "github.com/opencontainers/runc/releases/download/v9.9.9/runc.{architecture}";
@@ -116,22 +118,24 @@ pub fn publish(set: &ComponentSet, place: &Path) -> Result<(), Error> {
 fn publish_containerd(place: &Path, architecture: &str) -> Result<(), Error> {
     // 2.3.9 needs the module github.com/containerd/callscreen, which not every Go module proxy has.
     const SOURCE: &str = "v2.3.7";
-    const MODULE: &str = "github.com/containerd/containerd/v2";
-    let version = format!("-ldflags=-s -w -X {MODULE}/version.Version=v{LONG_TERM}+built-from-{SOURCE}");
     let tree = place.join("containerd");
+    compile_containerd(SOURCE, &format!("v{LONG_TERM}+built-from-{SOURCE}"), &tree.join("bin"))?;
+    let url = upstream::pins::url("containerd", &LONG_TERM.to_string(), architecture).unwrap_or_default();
+    pack(&place.join("files").join(url.replace("https://", "")), &tree, &["bin"])
+}
+
+/// Puts the programs of containerd's release `source` into a directory. They report the version `reported`.
+pub fn compile_containerd(source: &'static str, reported: &str, directory: &Path) -> Result<(), Error> {
+    let version = format!("-ldflags=-s -w -X {CONTAINERD_MODULE}/version.Version={reported}");
     for (name, folder) in CONTAINERD_PROGRAMS.into_iter().zip([
         "./cmd/containerd",
         "./cmd/containerd-shim-runc-v2",
         "./cmd/ctr",
     ]) {
-        let tool = GoTool { name, module: MODULE, version: SOURCE, folder };
-        copy(
-            &tool.ensure_with(&["-mod=readonly", "-tags=no_btrfs", &version])?,
-            &tree.join("bin").join(name),
-        )?;
+        let tool = GoTool { name, module: CONTAINERD_MODULE, version: source, folder };
+        copy(&tool.ensure_with(&["-mod=readonly", "-tags=no_btrfs", &version])?, &directory.join(name))?;
     }
-    let url = upstream::pins::url("containerd", &LONG_TERM.to_string(), architecture).unwrap_or_default();
-    pack(&place.join("files").join(url.replace("https://", "")), &tree, &["bin"])
+    Ok(())
 }
 
 /// Extracts the configuration and the layer from an image archive.
