@@ -11,6 +11,7 @@
 //! - Replacing a CA: [`issue_bridge`], [`reissue`].
 //! - Joining: [`BootstrapToken`], [`jws`], [`CertificateKey`].
 //! - Encrypted files of any size: [`StreamSealer`], [`StreamOpener`], [`BackupKey`].
+//! - The keys of package repositories: [`OpenPgpKey`].
 //!
 //! Errors use kubeadm's wording. Where that is vague, the error's cause says more.
 
@@ -39,6 +40,7 @@ mod key_algorithm;
 mod ml_dsa;
 mod name;
 mod oid;
+mod openpgp;
 mod pem;
 mod pin;
 mod public_key;
@@ -70,6 +72,7 @@ pub use key::{
 pub use key_algorithm::{KeyAlgorithm, UnknownKeyAlgorithm};
 pub use ml_dsa::MlDsa;
 pub use name::Name;
+pub use openpgp::OpenPgpKey;
 pub use pem::PemFault;
 pub use pin::{NotPinned, PinError, PublicKeyPin};
 pub use public_key::{Curve, KeyType, MalformedPublicKey, PublicKey, PublicKeyError};

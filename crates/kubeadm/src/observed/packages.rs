@@ -13,6 +13,10 @@ use super::service::Service;
 
 /// The packages that must be upgraded with the cluster, not with the system.
 pub const KUBERNETES: [&str; 3] = ["kubelet", "kubeadm", "kubectl"];
+/// The package of crictl.
+pub const CRICTL: &str = "cri-tools";
+/// The packages of the Kubernetes repository that have versions of their own, and follow an upgrade.
+const COMPANIONS: [&str; 2] = [CRICTL, "kubernetes-cni"];
 /// The packages that dnf excludes from upgrades of the system, as the Kubernetes documentation lists them.
 pub const EXCLUDED: &str = "kubelet kubeadm kubectl cri-tools kubernetes-cni";
 /// Where the package installs the kubelet.
@@ -45,17 +49,26 @@ pub struct Installed {
 
 /// Returns the installed Kubernetes packages, including partly installed ones.
 pub fn kubernetes(host: &dyn Observe) -> Result<Vec<Installed>, HostError> {
+    named(host, &KUBERNETES)
+}
+
+/// Returns the installed packages of the network plugins and of crictl, including partly installed ones.
+pub fn companions(host: &dyn Observe) -> Result<Vec<Installed>, HostError> {
+    named(host, &COMPANIONS)
+}
+
+fn named(host: &dyn Observe, names: &[&str]) -> Result<Vec<Installed>, HostError> {
     let mut found = match host.read(Path::new(DPKG))? {
         Some(status) => {
             let status = String::from_utf8_lossy(&status);
-            let is_meant = |it: &Installed| KUBERNETES.contains(&it.name.as_str());
+            let is_meant = |it: &Installed| names.contains(&it.name.as_str());
             of_dpkg(&status).filter(is_meant).collect()
         }
         None => Vec::new(),
     };
     if host.find_program("rpm").is_some() {
         let held = held_by_rpm(host)?;
-        let answer = host.query(Query::RpmPackages(&KUBERNETES))?.stdout;
+        let answer = host.query(Query::RpmPackages(names))?.stdout;
         // rpm prints a line without a tab for a package that is not installed.
         found.extend(answer.lines().filter_map(|line| line.split_once('\t')).map(|(name, version)| {
             Installed {
@@ -277,7 +290,7 @@ fn excluded(line: &str) -> Vec<String> {
         Some(names) => names.split([' ', ',']).filter(|name| !name.is_empty()).map(str::to_owned).collect(),
         // `kubelet-0:1.37.0-1.*`, as versionlock writes it.
         None => {
-            let locked = KUBERNETES.iter().filter(|name| {
+            let locked = KUBERNETES.iter().chain(&COMPANIONS).filter(|name| {
                 line.strip_prefix(**name)
                     .and_then(|rest| rest.strip_prefix('-'))
                     .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))

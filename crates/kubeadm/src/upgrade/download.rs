@@ -1,4 +1,4 @@
-//! `upgrade download`: fetches the packages and images that this node needs for a version, and changes nothing else.
+//! `upgrade download`: fetches the packages and images that this node needs for a version, and installs nothing.
 
 use cluster::api::internal::Timeouts;
 use cluster::artifacts::images::{control_plane_images, coredns_image, kubernetes_image, pause_image};
@@ -24,7 +24,7 @@ pub async fn download(context: Context<'_>, version: &str, ignored: &[String]) -
     let context = aim_at(context, version, &mut config).await?;
     let cluster = &config.cluster;
     let packages = PackageUpgrade::of(context.host, cluster.kubernetes_version.parse()?, false)?;
-    packages.download(context)?;
+    packages.download(context).await?;
 
     let (kube_proxy, coredns) = (kubernetes_image("kube-proxy", cluster), coredns_image(cluster));
     let mut images = control_plane_images(cluster);

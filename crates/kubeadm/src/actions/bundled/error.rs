@@ -9,6 +9,7 @@ use host::{Code, Explain, HostError};
 use thiserror::Error;
 
 use crate::actions::node::containerd::Unfit;
+use crate::actions::packages::refresh::RefreshError;
 
 /// This file marks a worker that was set up without kubeadm, and that leaves its cluster with another command.
 pub const OF_HARD_WAY: &str = "/var/lib/kubelet/kubeconfig";
@@ -63,6 +64,8 @@ pub enum PrepareError {
     NoKey { path: PathBuf },
     #[error("cannot get the key with which packages are verified")]
     Key(#[from] FetchError),
+    #[error(transparent)]
+    Repository(#[from] RefreshError),
     #[error("the packages could not be installed")]
     Packages(#[source] HostError),
     #[error("apt cannot read its sources: {said}")]
@@ -104,6 +107,7 @@ impl Explain for PrepareError {
         Some(match self {
             Self::Host(e) | Self::Import { source: e, .. } => e,
             Self::Runtime(e) => e,
+            Self::Repository(e) => e,
             _ => return None,
         })
     }
@@ -130,7 +134,7 @@ impl Explain for PrepareError {
             | Self::ForLinux { .. }
             | Self::ForWindows { .. }
             | Self::OtherRelease { .. } => Code("bundle.unusable"),
-            Self::Host(_) | Self::Import { .. } | Self::Runtime(_) => self.inner_code(),
+            Self::Host(_) | Self::Import { .. } | Self::Runtime(_) | Self::Repository(_) => self.inner_code(),
         }
     }
 

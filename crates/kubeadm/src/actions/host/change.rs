@@ -140,7 +140,7 @@ impl Act for HostChange {
         let context = run.progress.context;
         match self {
             Self::Bundled(bundled) => context.tell(doing(&format!("install {}", bundled.entry.path))),
-            Self::DownloadPackages(packages) => return Ok(packages.download(context)?),
+            Self::DownloadPackages(packages) => return Ok(packages.download(context).await?),
             Self::InstallPackages(packages) => return Ok(packages.install(context)?),
             Self::Divert { path } => return Ok(diversion::add(context, path)?),
             Self::Rewrite { path, .. } => context.tell(Notice::from(NodeNotice::Writing(path)).into()),

@@ -4,8 +4,15 @@
 
 pub mod diversion;
 pub mod error;
+pub mod key_error;
+mod keys;
 pub mod lock;
+mod manager;
+mod offers;
+pub mod refresh;
+pub mod renewal;
 mod repository;
+mod source_entry;
 mod sources;
 
 use std::path::Path;
@@ -15,6 +22,8 @@ use host::Observe;
 use host::packages::{PackageAction, PackageManager};
 
 use self::error::PackageError;
+use self::manager::Manager;
+use self::refresh::KeyRenewal;
 use self::repository::{Index, Repository};
 use crate::Context;
 use crate::actions::bundled::doing;
@@ -51,13 +60,14 @@ impl PackageUpgrade {
         Ok(packages::kubernetes(host)?.iter().all(is_done) && packages::diverted(host)?.is_empty())
     }
 
-    /// Downloads the packages and their dependencies into the package manager's cache. The host's sources stay as they are.
-    pub fn download(&self, context: Context<'_>) -> Result<(), PackageError> {
+    /// Downloads the packages and their dependencies into the package manager's cache. The host's sources stay as they are,
+    /// but an expired key of the repository is renewed.
+    pub async fn download(&self, context: Context<'_>) -> Result<(), PackageError> {
         let is_incomplete = packages::kubernetes(context.host)?.iter().any(|it| !it.is_complete);
         if self.is_resumed || is_incomplete {
             self.run(context, PackageAction::Complete)?;
         }
-        let names = self.due(context.host)?;
+        let mut names = self.due(context.host)?;
         if names.is_empty() {
             return if packages::diverted(context.host)?.is_empty() {
                 self.check_kubelet(context.host)
@@ -66,22 +76,28 @@ impl PackageUpgrade {
             };
         }
         context.tell(doing(&format!("download {}", names.join(", "))));
-        let repository = self.repository(context, Index::Refreshed)?;
-        repository.run(context, &PackageAction::Download(&names)).map(drop)
+        let repository = self.repository(context, Index::Refreshed(KeyRenewal::Lasting))?;
+        names.extend(repository.companions(&packages::companions(context.host)?)?);
+        repository.download(&names).await
     }
 
-    /// Switches the host to the repository of the version, installs the packages, and holds them.
+    /// Switches the host to the repository of the version, installs the packages, and holds them. The network plugins and
+    /// crictl follow in the same transaction, and stay held or not as they were.
     pub fn install(&self, context: Context<'_>) -> Result<(), PackageError> {
-        let (host, names) = (context.host, self.due(context.host)?);
-        if !names.is_empty() {
+        let host = context.host;
+        let (mut names, companions) = (self.due(host)?, packages::companions(host)?);
+        if !names.is_empty() || companions.iter().any(|package| !package.is_complete) {
             // The index from the download is enough, so a repository that has gone down since then stops nothing.
             let known = self.repository(context, Index::Known);
-            known.or_else(|_| self.repository(context, Index::Refreshed))?.switch(context)?;
+            let repository =
+                known.or_else(|_| self.repository(context, Index::Refreshed(KeyRenewal::Lasting)))?;
+            names.extend(repository.companions(&companions)?);
+            repository.switch()?;
             context.tell(doing(&format!("install {}", names.join(", "))));
             self.run(context, PackageAction::Replace(&names))?;
         }
         diversion::remove_all(context)?;
-        self.hold(context)?;
+        self.hold(context, companions)?;
         self.check_kubelet(host)
     }
 
@@ -93,11 +109,13 @@ impl PackageUpgrade {
         }
     }
 
-    /// Keeps system upgrades away from the packages.
-    fn hold(&self, context: Context<'_>) -> Result<(), PackageError> {
+    /// Keeps system upgrades away from the packages. apt releases the hold of each package that it replaces.
+    fn hold(&self, context: Context<'_>, mut companions: Vec<Installed>) -> Result<(), PackageError> {
         let installed = || packages::kubernetes(context.host);
         if self.manager == PackageManager::Apt {
-            let names: Vec<String> = installed()?.into_iter().map(|package| package.name).collect();
+            companions.retain(|package| package.is_held);
+            let names: Vec<String> =
+                installed()?.into_iter().chain(companions).map(|package| package.name).collect();
             return self.run(context, PackageAction::Hold(&names));
         }
         // A lock of dnf names the former version.
@@ -109,12 +127,12 @@ impl PackageUpgrade {
         if installed()?.iter().all(|package| package.is_held) {
             return Ok(());
         }
-        self.repository(context, Index::Known)?.exclude(context)
+        self.repository(context, Index::Known)?.exclude()
     }
 
-    fn repository(&self, context: Context<'_>, index: Index) -> Result<Repository, PackageError> {
+    fn repository<'a>(&self, context: Context<'a>, index: Index) -> Result<Repository<'a>, PackageError> {
         let (minor, wanted) = (self.version.minor, self.version.to_string());
-        Repository::find(context, self.manager, (minor, Some(&wanted)), index)
+        Repository::find(Manager::new(context, self.manager), (minor, Some(&wanted)), index)
     }
 
     /// The packages to install, each with the version. A package that is newer stays.
@@ -134,9 +152,11 @@ impl PackageUpgrade {
     }
 }
 
-/// The newest patch release of a minor version that this node's repository offers. Refreshes the index of packages.
+/// The newest patch release of a minor version that this node's repository offers. Refreshes the index of packages,
+/// and changes nothing else.
 pub fn newest_offered(context: Context<'_>, minor: u64) -> Result<KubernetesVersion, PackageError> {
-    Ok(Repository::find(context, manager(context.host)?, (minor, None), Index::Refreshed)?.version)
+    let manager = Manager::new(context, manager(context.host)?);
+    Ok(Repository::find(manager, (minor, None), Index::Refreshed(KeyRenewal::Trial))?.version)
 }
 
 /// The package manager that has installed the kubelet which the node runs.

@@ -2,29 +2,28 @@
 //! the repository of another minor version through a copy of its sources.
 
 use cluster::api::version::KubernetesVersion;
+use host::HostError;
 use host::packages::{PackageAction, PackageManager};
-use host::{HostError, KeepTop};
 
 use super::error::PackageError;
-use super::lock;
+use super::manager::{Manager, failure_of};
+use super::offers::{self, Offer, newest};
+use super::refresh::{KeyRenewal, RefreshError, recover};
+use super::renewal::{renew_for_rpm, warn};
 use super::sources::Sources;
-use crate::Context;
-use crate::observed::packages::kubernetes_version;
-
-/// The directory in the state directory that has the copy of the sources while a command uses it.
-const COPY: &str = "package-sources";
+use crate::observed::packages::{self, CRICTL, Installed, kubernetes_version};
 
 /// Which index of packages is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Index {
     /// The one that the host has.
     Known,
-    Refreshed,
+    Refreshed(KeyRenewal),
 }
 
 /// A repository that offers a wanted version.
-pub(super) struct Repository {
-    manager: PackageManager,
+pub(super) struct Repository<'a> {
+    manager: Manager<'a>,
     /// The host's sources, changed so that they name this repository.
     sources: Sources,
     /// The repository as the package manager names it.
@@ -32,18 +31,10 @@ pub(super) struct Repository {
     pub version: KubernetesVersion,
 }
 
-/// A version of the kubelet in a repository.
-#[derive(Debug, PartialEq)]
-struct Offer {
-    version: KubernetesVersion,
-    repository: String,
-}
-
-impl Repository {
+impl<'a> Repository<'a> {
     /// Finds the repository with the `exact` version such as `1.37.2`, or else with the newest release of the minor version.
     pub fn find(
-        context: Context<'_>,
-        manager: PackageManager,
+        manager: Manager<'a>,
         (minor, exact): (u64, Option<&str>),
         index: Index,
     ) -> Result<Self, PackageError> {
@@ -51,107 +42,168 @@ impl Repository {
             Some(exact) => offer.version.to_string() == exact,
             None => offer.version.minor == minor && !offer.version.to_string().contains('-'),
         };
-        let mut sources = Sources::load(context.host, manager)?;
-        let (mut offers, mut failure) = read_offers(context, manager, &sources, index)?;
-        if offers.iter().all(|offer| offer.version.minor != minor)
-            && let Some(present) = newest(offers.iter())
-            && sources.switch(&present.repository, present.version.minor, minor)
-        {
-            (offers, failure) = read_offers(context, manager, &sources, index)?;
-        }
-        if let Some(Offer { version, repository }) = newest(offers.iter().filter(is_wanted)) {
-            return Ok(Self { manager, sources, name: repository.clone(), version: version.clone() });
-        }
-        let found = match newest(offers.iter().filter(|offer| offer.version.minor == minor)) {
-            Some(offer) => format!("the newest of that minor version is v{}", offer.version),
-            None => "none of that minor version was found".into(),
+        let mut sources = Sources::load(manager.context.host, manager.kind)?;
+        let (mut offers, mut failure) = read_offers(manager, &mut sources, index)?;
+        let present = match newest(offers.iter()) {
+            Some(offer) => Some((offer.repository.clone(), offer.version.minor)),
+            // A repository whose key has expired may have no index on this host.
+            None => sources
+                .of_kubernetes()
+                .iter()
+                .filter(|it| it.switched_off.is_none())
+                .find_map(|entry| Some((entry.name(manager.kind), entry.minor()?))),
         };
-        let wanted = exact.map_or_else(|| format!("v1.{minor}"), |exact| format!("v{exact}"));
-        Err(PackageError::NotOffered { wanted, found, source: failure })
+        if offers.iter().all(|offer| offer.version.minor != minor)
+            && let Some((repository, present_minor)) = present
+            && sources.switch(&repository, present_minor, minor)
+        {
+            (offers, failure) = read_offers(manager, &mut sources, index)?;
+        }
+        let found = newest(offers.iter().filter(is_wanted));
+        if found.is_none() && index != Index::Known {
+            manager.context.require_working_proxy()?;
+        }
+        let failure = match failure {
+            Some(RefreshError::Key(error)) if error.is_of_kubernetes() => {
+                if found.is_none() || error.is_other_key() {
+                    return Err(RefreshError::Key(error).into());
+                }
+                // The index from before the expiry has the version, and the digests of its packages.
+                warn(manager.context, &error);
+                None
+            }
+            other => other,
+        };
+        match found {
+            Some(Offer { version, repository, .. }) => {
+                Ok(Self { manager, sources, name: repository.clone(), version: version.clone() })
+            }
+            None => {
+                let wanted = exact.map_or_else(|| format!("v1.{minor}"), |exact| format!("v{exact}"));
+                Err(not_offered(manager, &sources, &offers, (minor, wanted), failure)?)
+            }
+        }
     }
 
-    /// Runs the package manager with this repository among its sources.
-    pub fn run(&self, context: Context<'_>, action: &PackageAction<'_>) -> Result<String, PackageError> {
-        run_with(context, self.manager, &self.sources, action).map_err(PackageError::Manager)
+    /// The packages that follow the kubelet, each with its newest version in this repository, if the host has an older one.
+    pub fn companions(&self, installed: &[Installed]) -> Result<Vec<String>, PackageError> {
+        if installed.is_empty() {
+            return Ok(Vec::new());
+        }
+        let names: Vec<String> = installed.iter().map(|package| package.name.clone()).collect();
+        let offers = offers::of(self.manager, &self.sources, &names).map_err(PackageError::Manager)?;
+        // A mirror may have all minor versions at one address, and crictl is released for each of them.
+        let fits = |offer: &&Offer| {
+            offer.repository == self.name
+                && offer.version.pre_release.is_empty()
+                && (offer.package != CRICTL || offer.version.minor <= self.version.minor)
+        };
+        let due = |package: &Installed| {
+            let offered =
+                &newest(offers.iter().filter(fits).filter(|it| it.package == package.name))?.version;
+            let own = kubernetes_version(&package.version)?;
+            (own.is_older_than(offered) || (!package.is_complete && own == *offered))
+                .then(|| self.manager.kind.with_version(&package.name, &offered.to_string()))
+        };
+        Ok(installed.iter().filter_map(due).collect())
+    }
+
+    /// Downloads packages into the package manager's cache. dnf verifies each package with a key, so that is checked first.
+    pub async fn download(&self, names: &[String]) -> Result<(), PackageError> {
+        let Manager { context, kind, .. } = self.manager;
+        let entry = self.sources.enabled().into_iter().find(|entry| entry.is_named(kind, &self.name));
+        let expired = match entry.filter(|_| kind == PackageManager::Dnf) {
+            Some(entry) => renew_for_rpm(self.manager, &entry).await?,
+            None => None,
+        };
+        let downloaded = self.manager.run_with(&self.sources, PackageAction::Download(names));
+        if downloaded.is_err() {
+            context.require_working_proxy()?;
+        }
+        match (downloaded, expired) {
+            (Err(failure @ HostError::Failed { .. }), Some(mut expired)) => {
+                expired.source = Some(failure);
+                Err(RefreshError::Key(expired).into())
+            }
+            (downloaded, expired) => {
+                expired.iter().for_each(|expired| warn(context, expired));
+                downloaded.map(drop).map_err(PackageError::Manager)
+            }
+        }
     }
 
     /// Makes this repository a source of the host.
-    pub fn switch(&self, context: Context<'_>) -> Result<(), PackageError> {
-        Ok(self.sources.save(context)?)
+    pub fn switch(&self) -> Result<(), PackageError> {
+        Ok(self.sources.save(self.manager.context)?)
     }
 
     /// Excludes the Kubernetes packages of this repository from dnf's upgrades.
-    pub fn exclude(mut self, context: Context<'_>) -> Result<(), PackageError> {
+    pub fn exclude(mut self) -> Result<(), PackageError> {
         self.sources.exclude(&self.name);
-        self.switch(context)
+        self.switch()
     }
-}
-
-fn newest<'o>(offers: impl Iterator<Item = &'o Offer>) -> Option<&'o Offer> {
-    offers.max_by(|one, other| one.version.precedence(&other.version))
 }
 
 /// Also returns why the index could not be refreshed. That matters only if the wanted version is missing, because the source
 /// that has failed may be an unrelated one.
 fn read_offers(
-    context: Context<'_>,
-    manager: PackageManager,
-    sources: &Sources,
+    manager: Manager<'_>,
+    sources: &mut Sources,
     index: Index,
-) -> Result<(Vec<Offer>, Option<HostError>), PackageError> {
-    let run = |action| run_with(context, manager, sources, &action);
-    let failure = match (index == Index::Refreshed).then(|| run(PackageAction::RefreshAll)) {
-        Some(Err(failure @ HostError::Failed { .. })) => Some(failure),
-        other => other.transpose().map(|_| None).map_err(PackageError::Manager)?,
-    };
-    match (run(PackageAction::ListKubelets), failure) {
-        (Ok(listed), failure) => Ok((listed.lines().filter_map(parse_offer).collect(), failure)),
+) -> Result<(Vec<Offer>, Option<RefreshError>), PackageError> {
+    let mut failure = None;
+    if let Index::Refreshed(renewal) = index
+        && let Some(first) =
+            failure_of(manager.run_with(sources, PackageAction::RefreshAll)).map_err(PackageError::Manager)?
+    {
+        // The former index shows which source is that of Kubernetes. The list is read again below, with its error.
+        let _ = offers::of_kubelet(manager, sources);
+        failure = match recover(manager, sources, first, renewal) {
+            Err(RefreshError::Host(error)) if !matches!(error, HostError::Failed { .. }) => {
+                return Err(error.into());
+            }
+            other => other.err(),
+        };
+    }
+    match (offers::of_kubelet(manager, sources), failure) {
+        (Ok(offers), failure) => Ok((offers, failure)),
         // dnf lists nothing while one of its repositories is unreachable.
         (Err(_), Some(failure)) => Ok((Vec::new(), Some(failure))),
         (Err(error), None) => Err(PackageError::Manager(error)),
     }
 }
 
-/// Both package managers print `kubelet | VERSION | REPOSITORY`.
-fn parse_offer(line: &str) -> Option<Offer> {
-    let ["kubelet", version, repository] = line.split('|').map(str::trim).collect::<Vec<_>>()[..] else {
-        return None;
-    };
-    let version = kubernetes_version(version).filter(|_| !repository.ends_with(" Sources"))?;
-    Some(Offer { version, repository: repository.into() })
-}
-
-fn run_with(
-    context: Context<'_>,
-    manager: PackageManager,
+/// Says why no source has the wanted version of the kubelet.
+fn not_offered(
+    manager: Manager<'_>,
     sources: &Sources,
-    action: &PackageAction<'_>,
-) -> Result<String, HostError> {
-    // Runs that only download hold no host lock, so each has its own copy.
-    let directory = context.state_directory.join(format!("{COPY}-{}", std::process::id()));
-    let printed = sources
-        .copy_to(context.host, &directory)
-        .and_then(|()| lock::run(context, manager, PackageAction::WithSources(&directory, action)));
-    context.host.remove_tree(&directory, KeepTop::Remove).and(printed)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn offers_are_read_from_both_package_managers() {
-        let check = |line: &str, expected: Option<(&str, &str)>| {
-            let expected = expected
-                .map(|(version, name)| Offer { version: version.parse().unwrap(), repository: name.into() });
-            assert_eq!(parse_offer(line), expected, "{line}");
-        };
-        check(
-            "   kubelet | 1.36.8-1.1 | https://m/v1.36/deb  Packages",
-            Some(("v1.36.8", "https://m/v1.36/deb  Packages")),
-        );
-        check("kubelet | 1.38.0~rc.0 | kubernetes", Some(("v1.38.0-rc.0", "kubernetes")));
-        check("   kubelet | 1.36.8-1.1 | https://m/v1.36/deb  Sources", None);
-        check("N: Unable to locate package kubelet", None);
+    offers: &[Offer],
+    (minor, wanted): (u64, String),
+    source: Option<RefreshError>,
+) -> Result<PackageError, HostError> {
+    let (enabled, disabled): (Vec<_>, Vec<_>) =
+        sources.of_kubernetes().into_iter().partition(|entry| entry.switched_off.is_none());
+    if enabled.is_empty() && offers.is_empty() {
+        if let Some((entry, remedy)) =
+            disabled.iter().rev().find_map(|it| Some((it, it.switched_off.clone()?)))
+        {
+            return Ok(PackageError::SourceDisabled { file: entry.file.clone(), remedy });
+        }
+        // A source that cannot be read may have the kubelet.
+        if source.is_none() || sources.enabled().is_empty() {
+            let installed = packages::kubernetes(manager.context.host)?;
+            let kubelet = installed.iter().find(|package| package.name == "kubelet");
+            let own = kubelet.and_then(|package| kubernetes_version(&package.version));
+            let version = own.map_or(wanted, |version| format!("v{version}"));
+            return Ok(PackageError::NoSource { program: manager.kind.program(), version });
+        }
     }
+    let addresses: Vec<&str> = enabled.iter().map(|entry| entry.address.as_str()).collect();
+    let place = if addresses.is_empty() { "its sources".into() } else { addresses.join(" and ") };
+    let found = match (newest(offers.iter().filter(|it| it.version.minor == minor)), newest(offers.iter())) {
+        (Some(offer), _) => format!("the newest of that minor version is v{}", offer.version),
+        (None, Some(offer)) => format!("the newest at {place} is v{}", offer.version),
+        (None, None) => format!("no kubelet was found at {place}"),
+    };
+    Ok(PackageError::NotOffered { wanted, found, source })
 }

@@ -1,11 +1,14 @@
 //! The files in which apt and dnf list their repositories, and the edit that leads to the repository of another minor version.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use host::files::FileSpec;
 use host::packages::PackageManager;
 use host::{Host, HostError, Observe};
+use pki::OpenPgpKey;
 
+use super::source_entry::{SourceEntry, plain};
 use crate::Context;
 use crate::actions::bundled::doing;
 use crate::actions::host::replacement::replace;
@@ -16,11 +19,15 @@ const APT_DIRECTORY: &str = "/etc/apt/sources.list.d";
 const DNF_DIRECTORY: &str = "/etc/yum.repos.d";
 
 /// The source files of a package manager. They may contain passwords.
+#[derive(Clone)]
 pub(super) struct Sources {
     manager: PackageManager,
     files: Vec<SourceFile>,
+    /// The positions of the entries that have offered a kubelet. They outlast a switch to another minor version.
+    with_kubelet: BTreeSet<usize>,
 }
 
+#[derive(Clone)]
 struct SourceFile {
     path: PathBuf,
     /// One character for each byte, so that comments in any encoding survive an edit.
@@ -53,7 +60,64 @@ impl Sources {
             let text = host.read(&path)?.map(|bytes| bytes.into_iter().map(char::from).collect());
             files.extend(text.map(|text| SourceFile { path, text, is_changed: false }));
         }
-        Ok(Self { manager, files })
+        Ok(Self { manager, files, with_kubelet: BTreeSet::new() })
+    }
+
+    fn entries(&self) -> impl Iterator<Item = SourceEntry> {
+        self.files.iter().flat_map(|file| SourceEntry::parse_all(&file.path, &file.text))
+    }
+
+    /// The entries that the package manager reads.
+    pub fn enabled(&self) -> Vec<SourceEntry> {
+        self.entries().filter(|entry| entry.switched_off.is_none()).collect()
+    }
+
+    /// The entries of the Kubernetes repository, including disabled ones.
+    pub fn of_kubernetes(&self) -> Vec<SourceEntry> {
+        let is_meant = |(position, entry): &(usize, SourceEntry)| {
+            !entry.is_source_code && (self.with_kubelet.contains(position) || entry.names_kubernetes())
+        };
+        self.entries().enumerate().filter(is_meant).map(|(_, entry)| entry).collect()
+    }
+
+    /// Notes that the repository which the package manager knows by this name offers a kubelet.
+    pub fn mark_as_kubernetes(&mut self, repository: &str) {
+        let named = self.entries().enumerate().filter(|(_, entry)| entry.is_named(self.manager, repository));
+        let positions: Vec<usize> = named.map(|(position, _)| position).collect();
+        self.with_kubelet.extend(positions);
+    }
+
+    /// The sources without all others than this entry.
+    pub fn only(&self, entry: &SourceEntry) -> Self {
+        let part = |file: &SourceFile| {
+            let text = file.text.get(entry.span.clone()).filter(|_| file.path == entry.file)?.into();
+            Some(SourceFile { path: file.path.clone(), text, is_changed: false })
+        };
+        let files = self.files.iter().filter_map(part).collect();
+        Self { manager: self.manager, files, with_kubelet: BTreeSet::new() }
+    }
+
+    /// A copy in which each entry of apt with one of these values of `Signed-By` names the keyring beside that value.
+    pub fn with_keyrings(&self, keyrings: &[(String, PathBuf)]) -> Self {
+        let mut copy = self.clone();
+        for file in &mut copy.files {
+            let mut entries = SourceEntry::parse_all(&file.path, &file.text);
+            entries.dedup_by_key(|entry| entry.span.clone());
+            for entry in entries.iter().rev().filter(|entry| entry.switched_off.is_none()) {
+                if let Some((_, keyring)) = keyrings.iter().find(|(keys, _)| *keys == entry.keys) {
+                    let text = entry.signed_by(&file.text[entry.span.clone()], keyring);
+                    file.text.replace_range(entry.span.clone(), &text);
+                }
+            }
+        }
+        copy
+    }
+
+    /// Follows the renewal of a key that stands in a source file, so that [`Self::save`] does not undo it.
+    pub fn renew_inline(&mut self, renewed: &OpenPgpKey) {
+        for file in &mut self.files {
+            file.text = renewed.replace_in(&file.bytes()).into_iter().map(char::from).collect();
+        }
     }
 
     /// Replaces the minor version in the address of one repository. Others, such as CRI-O's, have such versions too, and stay.
@@ -149,15 +213,6 @@ impl Sources {
     }
 }
 
-/// An address as apt compares it: without scheme, credentials, escaped colons and outer slashes.
-fn plain(word: &str) -> String {
-    let word = word.replace("%3a", ":").replace("%3A", ":");
-    let word = word.strip_prefix("URIs:").unwrap_or(&word);
-    let rest = word.split_once(':').map_or(word, |(_, rest)| rest).trim_matches('/');
-    let server = rest.split('/').next().unwrap_or_default();
-    rest.get(server.rfind('@').map_or(0, |end| end + 1)..).unwrap_or(rest).to_owned()
-}
-
 /// Replaces the words of a line for which `edit` has a replacement. Comments stay.
 fn edit_words(line: &str, edit: impl Fn(&str) -> Option<String>) -> String {
     if line.trim_start().starts_with('#') {
@@ -171,7 +226,7 @@ fn edit_words(line: &str, edit: impl Fn(&str) -> Option<String>) -> String {
 }
 
 /// Replaces `1.FROM` where it is a minor version, and no part of a longer number or of an IP address.
-fn with_minor(text: &str, from: u64, to: u64) -> String {
+pub(super) fn with_minor(text: &str, from: u64, to: u64) -> String {
     let former = format!("1.{from}");
     let (mut switched, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once(&former) {

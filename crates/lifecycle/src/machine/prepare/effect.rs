@@ -9,6 +9,7 @@ use kubeadm::Context;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::{doing, write_file};
 use kubeadm::actions::node::containerd::{CONFIG, Unfit, effect};
+use kubeadm::actions::packages::renewal::renew_expired_key;
 
 use super::earlier::Earlier;
 use super::facts::{CONTAINERD, Facts};
@@ -79,6 +80,10 @@ pub(super) async fn perform(
                 step.perform(context, earlier)?;
                 // The checks at the end report a runtime that does not respond.
                 let _ = runtime::await_answer(facts).await;
+            }
+            (Step::Install { manager, .. }, _) => {
+                renew_expired_key(context, *manager).await?;
+                step.perform(context, earlier)?;
             }
             _ => step.perform(context, earlier)?,
         }

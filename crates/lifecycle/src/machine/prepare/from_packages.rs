@@ -1,7 +1,6 @@
 //! Installs programs from the distribution's packages and from the Kubernetes repository for a minor version.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use cluster::artifacts::layout::THIS_PROGRAM;
 use host::packages::{PackageManager, REPOSITORY};
@@ -9,6 +8,7 @@ use host::{HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::bundled::ITSELF;
 use kubeadm::actions::bundled::error::PrepareError;
+use kubeadm::actions::packages::renewal::{KEY_DOWNLOAD_TIMEOUT, accept_published_key};
 use kubeadm::observed::distribution::{Distribution, Family, RUNTIME_PACKAGES};
 
 use super::effect::apt_sources;
@@ -16,18 +16,15 @@ use super::facts::{CONTAINERD, Facts};
 use super::from_bundle::is_installed;
 use super::runtime;
 use super::step::{Content, Step};
-use kubeadm::observed::packages::{self, EXCLUDED};
+use kubeadm::observed::packages::{self, CRICTL, EXCLUDED};
 
 /// Where Kubernetes publishes packages.
 pub const PUBLISHED: &str = "https://pkgs.k8s.io/core:/stable:";
 /// The packages that every node needs. Kubewright replaces the kubeadm package.
 const NEEDED: [&str; 3] = ["kubelet", "kubectl", "kubernetes-cni"];
-const CRICTL: &str = "cri-tools";
 const APT_LIST: &str = "/etc/apt/sources.list.d/kubernetes.list";
 /// The path of the repository key on rpm-based distributions.
 const RPM_KEY: &str = "/etc/pki/rpm-gpg/RPM-GPG-KEY-kubernetes";
-/// The timeout for downloading the repository key, a small file on the package server.
-const KEY_DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// The paths of the kubelet's systemd drop-in. The packages kubeadm and kubewright-kubeadm install one. If none exists,
 /// the first path is written.
 const DROP_INS: [&str; 2] = [
@@ -75,7 +72,13 @@ impl Packages {
         let place = format!("{}/{minor}/{kind}/", address.trim_end_matches('/'));
         let published =
             if manager == PackageManager::Apt { "Release.key" } else { "repodata/repomd.xml.key" };
-        let key = async || key(context, repository.key.as_deref(), &format!("{place}{published}")).await;
+        let key = async || {
+            let content = key(context, repository.key.as_deref(), &format!("{place}{published}")).await?;
+            Ok::<_, PrepareError>(match repository.key {
+                Some(_) => content,
+                None => accept_published_key(context, manager, &place, content)?,
+            })
+        };
         let is_default = repository.address.is_none() && repository.key.is_none();
         let mirror = if is_default { for_mirror(host, manager, &minor)? } else { None };
         let files = match (mirror, manager) {
