@@ -46,7 +46,7 @@ run "a_new_cluster" {
   assert {
     condition = strcontains(
       yamldecode(split("\n---\n", terraform_data.settings.input.manifests[0].text)[5]).data["cloud.conf"],
-      "\nnode-tags = k8s-1st-x7k2pa-node\nmultizone = true",
+      "\nsubnetwork-name = k8s-1st-x7k2pa-us-central1-a\nnode-tags = k8s-1st-x7k2pa-node\nmultizone = true",
     )
     error_message = "The controller does not know the nodes of all zones."
   }
@@ -65,6 +65,22 @@ run "three_zones" {
   assert {
     condition     = [for subnet in google_compute_subnetwork.zone : subnet.ip_cidr_range] == ["172.20.0.0/24", "172.20.1.0/24", "172.20.2.0/24"]
     error_message = "Each zone needs a subnet of its own."
+  }
+}
+
+run "an_empty_zone_keeps_its_subnet_and_calico_needs_no_port" {
+  command = plan
+  variables {
+    subnets       = { us-central1-b = "172.20.1.0/24" }
+    network_ports = [{ protocol = "tcp", port = 179 }, { protocol = "4" }]
+  }
+  assert {
+    condition     = join(" ", keys(google_compute_subnetwork.zone)) == "us-central1-a us-central1-b"
+    error_message = "A subnet would be deleted, although load balancers may use it."
+  }
+  assert {
+    condition     = contains(google_compute_firewall.rule["nodes"].allow[*].protocol, "4") && terraform_data.settings.input.endpoint == "proxy"
+    error_message = "IP in IP is not allowed, or the cluster cannot get further control-plane nodes."
   }
 }
 

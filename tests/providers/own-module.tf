@@ -7,6 +7,7 @@ variable "host_keys" {
   sensitive = true
 }
 variable "image" { type = string }
+variable "administrator" { default = "" }
 variable "token" {
   type      = string
   sensitive = true

@@ -27,8 +27,8 @@ variable "disk_size" {
 }
 
 variable "network_ports" {
-  description = "The ports between nodes that the Pod network and add-ons need. The default is for Flannel."
-  type        = list(object({ protocol = string, port = number }))
+  description = "The ports between nodes that the Pod network and add-ons need. The default is for Flannel. A protocol without ports is given as its number."
+  type        = list(object({ protocol = string, port = optional(number) }))
   default     = [{ protocol = "udp", port = 8472 }]
 }
 
@@ -50,7 +50,7 @@ variable "settings" {
   default     = {}
 }
 
-# The script sets the following three variables.
+# The script sets the following variables.
 
 variable "cluster" {
   type = string
@@ -71,12 +71,22 @@ variable "host_keys" {
   default     = {}
 }
 
+variable "subnets" {
+  description = "The subnet of each zone that has had machines."
+  type        = map(string)
+  default     = {}
+}
+
 locals {
-  user     = "admin"
+  # The images of Ubuntu have a group admin, which would keep a user of that name from being created.
+  user     = "kubewright"
   ssh_keys = split("\n", trimspace(var.ssh_key))
   region   = one(distinct([for machine in var.machines : machine.region]))
-  subnets  = { for zone, subnets in { for machine in var.machines : machine.zone => machine.subnet... } : zone => one(distinct(subnets)) }
-  new      = toset(nonsensitive(keys(var.host_keys)))
+  subnets = merge(
+    var.subnets,
+    { for zone, subnets in { for machine in var.machines : machine.zone => machine.subnet... } : zone => one(distinct(subnets)) },
+  )
+  new = toset(nonsensitive(keys(var.host_keys)))
 
   # The machines of a new cluster are numbered from the ninth address of their subnet, control-plane nodes first. Later machines get a free
   # address from the cloud, because load balancers take addresses too.
@@ -105,6 +115,8 @@ resource "terraform_data" "machine" {
 
 resource "terraform_data" "settings" {
   input = merge(
+    # With a proxy on each node from the start, further zones can bring control-plane nodes.
+    { endpoint = "proxy" },
     { manifests = [{ name = "cloud-controller", text = templatefile("${path.module}/cloud-controller.tftpl", merge(local.controller, { cluster = var.cluster })) }] },
     var.settings,
   )

@@ -3,7 +3,7 @@
 
 pub mod cloud;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::net::IpAddr;
 use std::path::Path;
@@ -89,6 +89,9 @@ pub struct Answer {
     /// The machines that belong to the cluster.
     #[serde(default)]
     pub machines: Vec<Machine>,
+    /// The subnet of each zone, also of those that no longer have machines. Only the modules for clouds report them.
+    #[serde(default, deserialize_with = "if_understood")]
+    pub subnets: BTreeMap<String, String>,
     /// Fields to add to the file of a new cluster, if the provider's machines need any.
     #[serde(default)]
     pub settings: serde_json::Map<String, Value>,

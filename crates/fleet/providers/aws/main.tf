@@ -9,6 +9,21 @@ terraform {
 
 provider "aws" {
   region = local.region
+  # With the credentials of another account, all machines would seem to be deleted already.
+  allowed_account_ids = var.account == null ? null : [var.account]
+}
+
+variable "account" {
+  description = "The ID of the account. By default, that of the first run."
+  type        = string
+  default     = null
+}
+
+data "aws_caller_identity" "current" {}
+
+output "remember" {
+  description = "The variables that the script sets in all later runs."
+  value       = { account = data.aws_caller_identity.current.account_id }
 }
 
 variable "network" {
@@ -39,6 +54,8 @@ locals {
   # By this tag, the controller finds the cluster's instances and subnets, and the security group that it may change.
   owned      = { "kubernetes.io/cluster/${var.cluster}" = "owned" }
   controller = { cloud = "aws", image = var.controller_image, config = "[Global]\nKubernetesClusterID = ${var.cluster}\n${var.controller_config}" }
+  # A load balancer that was left keeps the network in use for good. OpenTofu would wait for 20 minutes.
+  delete_timeout = "3m"
   created = {
     for name, instance in aws_instance.machine : name => {
       public_address   = instance.public_ip
@@ -57,6 +74,7 @@ resource "aws_vpc" "cluster" {
 resource "aws_internet_gateway" "cluster" {
   vpc_id = aws_vpc.cluster.id
   tags   = { Name = var.cluster }
+  timeouts { delete = local.delete_timeout }
 }
 
 resource "aws_default_route_table" "cluster" {
@@ -75,6 +93,7 @@ resource "aws_subnet" "zone" {
   cidr_block              = each.value
   map_public_ip_on_launch = true
   tags                    = merge(local.owned, { Name = "${var.cluster}-${each.key}", "kubernetes.io/role/elb" = "1" })
+  timeouts { delete = local.delete_timeout }
   lifecycle {
     precondition {
       condition     = cidrcontains(var.network, each.value)
@@ -97,8 +116,8 @@ resource "aws_security_group" "node" {
     for_each = local.node_ports
     content {
       protocol  = ingress.value.protocol
-      from_port = ingress.value.port
-      to_port   = ingress.value.port
+      from_port = coalesce(ingress.value.port, 0)
+      to_port   = coalesce(ingress.value.port, 0)
       self      = true
     }
   }
@@ -159,6 +178,8 @@ resource "aws_iam_role_policy" "controller" {
           "ec2:DescribeAvailabilityZones", "ec2:DescribeInstances", "ec2:DescribeInstanceTopology", "ec2:DescribeRegions", "ec2:DescribeRouteTables",
           "ec2:DescribeSecurityGroups", "ec2:DescribeSubnets", "ec2:DescribeVpcs", "ec2:CreateSecurityGroup", "ec2:CreateTags",
           "elasticloadbalancing:*",
+          # The first load balancer of an account also needs these.
+          "ec2:DescribeAccountAttributes", "ec2:DescribeInternetGateways",
         ]
       },
       {

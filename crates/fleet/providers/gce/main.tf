@@ -47,6 +47,7 @@ locals {
       [global]
       project-id = ${var.project}
       network-name = ${local.prefix}
+      subnetwork-name = ${local.prefix}-${keys(local.subnets)[0]}
       node-tags = ${local.node_tag}
       multizone = true
       ${var.controller_config}
@@ -92,7 +93,7 @@ resource "google_compute_firewall" "rule" {
     for_each = each.value.ports
     content {
       protocol = allow.value.protocol
-      ports    = [allow.value.port]
+      ports    = allow.value.port == null ? null : [allow.value.port]
     }
   }
 }

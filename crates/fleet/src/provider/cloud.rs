@@ -10,7 +10,7 @@ use cluster::api::ip::{Subnet, parse_ip};
 use host::Host;
 use host::files::FileSpec;
 
-use super::Machine;
+use super::{Answer, Machine};
 use crate::FleetError;
 use crate::file::{MachineProvider, Role};
 
@@ -93,14 +93,14 @@ impl Cloud {
 
     /// Checks the region and the subnet of the wanted machines, which share a zone, against the existing machines, and fills in what
     /// was not given.
-    pub fn place(&self, wanted: &mut [Machine], existing: &[Machine]) -> Result<(), FleetError> {
+    pub fn place(&self, wanted: &mut [Machine], listed: &Answer) -> Result<(), FleetError> {
         let Some(first) = wanted.first() else { return Ok(()) };
         let Some(zone) = first.zone.as_deref() else {
             return Err(usage(format!("machines on {} need a zone", self.name), self.zone_help()));
         };
-        let existing: Vec<&Machine> = existing.iter().filter(|machine| !machine.incomplete).collect();
+        let existing: Vec<&Machine> = listed.machines.iter().filter(|machine| !machine.incomplete).collect();
         let region = self.region(zone, first.region.as_deref(), &existing)?;
-        let subnet = self.subnet(zone, first.subnet.as_deref(), &existing)?;
+        let subnet = self.subnet(zone, first.subnet.as_deref(), &existing, listed)?;
         for machine in wanted {
             (machine.region, machine.subnet) = (Some(region.clone()), Some(subnet.to_string()));
         }
@@ -161,11 +161,18 @@ impl Cloud {
         }
     }
 
-    fn subnet(&self, zone: &str, given: Option<&str>, existing: &[&Machine]) -> Result<Subnet, FleetError> {
-        let taken: Vec<(&str, Subnet)> = existing
-            .iter()
-            .filter_map(|machine| Some((machine.zone.as_deref()?, subnet_of(machine)?)))
-            .collect();
+    fn subnet(
+        &self,
+        zone: &str,
+        given: Option<&str>,
+        existing: &[&Machine],
+        listed: &Answer,
+    ) -> Result<Subnet, FleetError> {
+        let kept =
+            listed.subnets.iter().filter_map(|(zone, subnet)| Some((zone.as_str(), Subnet::parse(subnet)?)));
+        let used =
+            existing.iter().filter_map(|machine| Some((machine.zone.as_deref()?, subnet_of(machine)?)));
+        let taken: Vec<(&str, Subnet)> = used.chain(kept).collect();
         let own = taken.iter().find(|(other, _)| *other == zone).map(|(_, subnet)| *subnet);
         let overlap = |subnet: Subnet| {
             taken.iter().find(|(_, other)| other.contains(subnet.address) || subnet.contains(other.address))
@@ -226,15 +233,15 @@ mod tests {
 
     /// Places a machine in the last of these zones, after one in each of the others. Returns its region and subnet, or the error.
     fn placed(cloud: &str, zones: &[(&str, &str)]) -> String {
-        let mut existing: Vec<Machine> = Vec::new();
+        let mut listed = Answer::default();
         for (zone, subnet) in zones {
             let mut wanted = [machine(zone, subnet)];
-            if let Err(error) = Cloud::named(cloud).unwrap().place(&mut wanted, &existing) {
+            if let Err(error) = Cloud::named(cloud).unwrap().place(&mut wanted, &listed) {
                 return error.to_string();
             }
-            existing.extend(wanted);
+            listed.machines.extend(wanted);
         }
-        let last = existing.pop().unwrap();
+        let last = listed.machines.pop().unwrap();
         format!("{} {}", last.region.unwrap(), last.subnet.unwrap())
     }
 
@@ -272,6 +279,21 @@ mod tests {
             placed("gce", &[("us-central1-a", "10.1.0.0/20"), ("us-central1-b", "")]),
             "us-central1 10.1.16.0/24"
         );
+    }
+
+    #[test]
+    fn a_zone_without_machines_keeps_its_subnet() {
+        let subnets = [("us-central1-b".to_owned(), "172.20.1.0/24".to_owned())].into();
+        let listed = Answer {
+            machines: vec![machine("us-central1-a", "172.20.0.0/24")],
+            subnets,
+            ..Answer::default()
+        };
+        for (zone, subnet) in [("us-central1-b", "172.20.1.0/24"), ("us-central1-f", "172.20.2.0/24")] {
+            let mut wanted = [machine(zone, "")];
+            Cloud::named("gce").unwrap().place(&mut wanted, &listed).unwrap();
+            assert_eq!(wanted[0].subnet.as_deref(), Some(subnet));
+        }
     }
 
     #[test]

@@ -88,6 +88,7 @@ pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
         }
     };
     check_size(command, &record, &provider, &wanted)?;
+    check_endpoint(command, &record, &wanted);
     let question = format!("Create the machines {}, and make them nodes.", names_of(&wanted));
     agree(command, &(question + &beyond(&record.path, &strangers)))?;
     if let Some(cloud) = unwritten_module {
@@ -121,7 +122,7 @@ pub(in super::super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
     free.retain(|machine| wanted.iter().all(|it| it.name != machine.name));
     free.truncate(count - wanted.len());
     if let Some(cloud) = Cloud::of(&provider) {
-        cloud.place(&mut free, &listed.machines).map_err(failed)?;
+        cloud.place(&mut free, &open(&record.path, &provider).list().map_err(failed)?).map_err(failed)?;
     }
     wanted.extend(free);
     listed.refuse_taken(&record.path, &wanted)?;
@@ -130,6 +131,23 @@ pub(in super::super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
     let question = format!("These machines are to be nodes: {}", names_of(&wanted));
     agree(command, &(question + &beyond(&record.path, &strangers)))?;
     welcome(command, record, &provider, &wanted, &strangers, batches)
+}
+
+/// Warns if the second control-plane node of a cluster may move all nodes to another endpoint, which is more than `up` may do.
+fn check_endpoint(command: &Command<'_>, record: &FileRecord, wanted: &[Machine]) {
+    let Ok(file) = ClusterFile::parse(&record.path, &record.text) else { return };
+    let is_further = |machine: &Machine| {
+        machine.role == Role::ControlPlane
+            && file.present(Role::ControlPlane).any(|host| host.name != machine.name)
+    };
+    if file.endpoint.is_none() && wanted.iter().any(is_further) {
+        let path = host::ShellWord::of(&record.path);
+        let warning = format!(
+            "{path} has no endpoint, which a further control-plane node needs; if this command stops after creating the machines, \
+             finish it with: kubewright cluster apply {path}"
+        );
+        warn(command, vec![warning]);
+    }
 }
 
 /// Fails if the provider already lists machines for a cluster that is new.

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use fleet::FleetError;
 use fleet::file::{Hosts, MachineProvider};
-use fleet::provider::Machine;
 use fleet::provider::cloud::Cloud;
+use fleet::provider::{Answer, Machine};
 
 use super::{failed, open};
 use crate::cli::names;
@@ -39,12 +39,12 @@ pub(super) fn prepare(
             .map_err(FleetError::Host)
             .map_err(failed)?;
     let existing =
-        if is_unwritten { Vec::new() } else { open(path, provider).list().map_err(failed)?.machines };
+        if is_unwritten { Answer::default() } else { open(path, provider).list().map_err(failed)? };
     cloud.place(wanted, &existing).map_err(failed)?;
     let flags = &command.invocation.flags;
     let (address, adds_zone) =
         (flags.string(names::CONTROL_PLANE_ADDRESS), flags.bool(names::USE_EXISTING_CONTROL_PLANE));
-    cloud.check_control_plane_address(address, adds_zone, wanted, &existing).map_err(failed)?;
+    cloud.check_control_plane_address(address, adds_zone, wanted, &existing.machines).map_err(failed)?;
     Ok(is_unwritten.then_some(cloud))
 }
 
