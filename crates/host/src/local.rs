@@ -18,8 +18,8 @@ use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 use std::time::SystemTime;
+use std::time::{Duration, Instant};
 
 use rustix::fs::{AtFlags, CWD, FileType, FlockOperation, Gid, Mode, OFlags, StatVfsMountFlags, Uid};
 use rustix::process::{Flock, FlockType, fcntl_getlk};
@@ -41,6 +41,8 @@ pub use open_files::allow_many_open_files;
 
 /// Timeout for a command that only queries the host.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
+const SYSTEMD_RETURN_TIMEOUT: Duration = Duration::from_secs(30);
+const SYSTEMD_RETURN_INTERVAL: Duration = Duration::from_millis(200);
 /// Timeout for starting or stopping a service. systemd itself gives up after 90 s.
 const SERVICE_ACTION_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -90,6 +92,11 @@ pub fn change_root(root: &Path) -> Result<(), HostError> {
     rustix::process::chroot(root)
         .and_then(|()| rustix::process::chdir("/"))
         .map_err(|e| HostError::file("change the root to", root, e))
+}
+
+/// Whether systemd has booted this machine, and this user can reach it without D-Bus.
+fn may_ask_systemd() -> bool {
+    rustix::process::geteuid().is_root() && Path::new("/run/systemd/private").exists()
 }
 
 impl Observe for LocalHost {
@@ -209,7 +216,18 @@ impl Observe for LocalHost {
 
     fn query(&self, query: Query<'_>) -> Result<Output, HostError> {
         let invocation = query.invocation(self)?;
-        self.run(&invocation, Input::EMPTY, QUERY_TIMEOUT)
+        let always_prints = invocation.program == "systemctl"
+            && matches!(query, Query::ServiceActive(_) | Query::ServiceUnit(_) | Query::ServiceRestart(_));
+        let begin = Instant::now();
+        loop {
+            let answer = self.run(&invocation, Input::EMPTY, QUERY_TIMEOUT)?;
+            // systemd drops its connections when it executes itself again, as after an update of the C library.
+            let is_lost = always_prints && !answer.success && answer.stdout.is_empty() && may_ask_systemd();
+            if !is_lost || begin.elapsed() > SYSTEMD_RETURN_TIMEOUT {
+                return Ok(answer);
+            }
+            self.sleep(SYSTEMD_RETURN_INTERVAL);
+        }
     }
 
     fn service_manager(&self) -> Option<ServiceManager> {
