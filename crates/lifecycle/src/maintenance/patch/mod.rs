@@ -121,11 +121,13 @@ impl Prospect {
         let due: Vec<&str> =
             self.outdated.iter().filter(|it| it.is_due()).map(|it| it.unit.as_str()).collect();
         let restarts = (!due.is_empty()).then(|| format!("restart {}", due.join(", ")));
+        let may_replace = !self.reboots && (self.has_command || packages.is_some());
+        let later = may_replace.then(|| "restart the services whose libraries are replaced".into());
         let fixed = [(self.is_unfinished, "finish the earlier patch"), (self.has_command, "run the command")];
         let fixed = fixed.into_iter().filter(|(is_meant, _)| *is_meant).map(|(_, text)| text.into());
         let rest = [(self.updates.has_kernel(), "new kernel"), (self.reboots, "reboot")];
         let rest = rest.into_iter().filter(|(is_meant, _)| *is_meant).map(|(_, text)| text.into());
-        fixed.chain(packages).chain(rest).chain(restarts).collect::<Vec<String>>().join(", ")
+        fixed.chain(packages).chain(rest).chain(restarts).chain(later).collect::<Vec<String>>().join(", ")
     }
 }
 
@@ -205,7 +207,11 @@ pub async fn begin(
             boot: service::boot_id(host)?,
             has_kernel: owes_reboot(context, earlier.as_ref())?,
             parameters: service::parameters(host),
-            restarted: BTreeSet::new(),
+            // A service whose restart has failed has no process, so nothing else would show it.
+            restarted: earlier
+                .filter(|it| matches!(it.progress.stage, Stage::Failed(_)))
+                .map(|it| it.restarted)
+                .unwrap_or_default(),
         };
         note.save(context)?;
     }
@@ -216,7 +222,11 @@ pub async fn begin(
 pub fn stage(context: Context<'_>) -> Result<Stage, PatchError> {
     // The service writes its result before it ends, so it is asked first.
     let is_working = is_active(context.host, SERVICE.unit)?;
-    match PatchNote::load_if_intact(context)?.map(|note| note.progress.stage) {
+    let stage = PatchNote::load_if_intact(context)?.map(|note| note.progress.stage);
+    if is_working && stage.as_ref().is_some_and(|stage| stage.activity().is_none()) {
+        service::wait_for_end(context.host)?;
+    }
+    match stage {
         Some(Stage::Failed(reason)) => Err(PatchError::Failed { reason }),
         Some(stage @ (Stage::Done { .. } | Stage::Rebooting)) => Ok(stage),
         Some(stage) if is_working => Ok(stage),

@@ -28,7 +28,7 @@ const ESSENTIAL_UNITS: [&str; 5] = ["etcd", "containerd", "crio", "cri-docker", 
 /// The unit of these programs is essential, whatever its name is.
 const ESSENTIAL_PROGRAMS: [&str; 5] = ["etcd", "containerd", "crio", "cri-dockerd", "dockerd"];
 /// The beginnings of the names of units whose restart is disruptive, in groups.
-const DISRUPTIVE_UNITS: [&str; 7] = [
+const DISRUPTIVE_UNITS: [&str; 8] = [
     // needrestart leaves these four groups alone. First, sessions and what they need.
     "dbus systemd-logind elogind user@ getty@ serial-getty@ emergency.service rescue.service gdm greetd kdm lightdm lxdm nodm sddm \
      slim wdm xdm xrdp",
@@ -43,6 +43,8 @@ const DISRUPTIVE_UNITS: [&str; 7] = [
     "cloud-init cloud-config cloud-final google-startup-scripts google-shutdown-scripts",
     // These drop the routes and rules of the Pod network, whose Pods a drain does not replace.
     "systemd-networkd firewalld openvswitch ovs-vswitchd ovsdb-server",
+    // Servers of storage and their fencing. A drain does not move their clients, which run on other nodes.
+    "ceph gluster tgt iscsid nfs- rpc- drbd corosync pacemaker sbd",
     // Tunnels and single SSH connections, through which this run may have come.
     "tailscaled netbird zerotier cloudflared ssh@ sshd@",
 ];
@@ -161,6 +163,10 @@ impl Rules<'_> {
                 let its_properties = UnitProperties::observe(self.host, &dependent)?;
                 if let Some(reason) = self.objection(&dependent, &its_properties) {
                     return Ok(reason);
+                }
+                // systemd would restart these too, and unmount a file system that is in use.
+                if dependent.ends_with(".mount") || its_properties.has("RefuseManualStop", "yes") {
+                    return Ok(OutdatedReason::Disruptive);
                 }
                 waiting.extend(its_properties.dependents());
             }

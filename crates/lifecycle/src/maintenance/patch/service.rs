@@ -9,7 +9,7 @@ use cluster::artifacts::static_pod::Component;
 use cluster::kube::{Client, Deadline, ObjectPath, Poll};
 use host::action::Action;
 use host::service::{ServiceAction, is_active};
-use host::{Diagnostic, HostError, Observe};
+use host::{Diagnostic, Host, HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
@@ -38,6 +38,8 @@ const PARAMETERS: [&str; 3] =
 const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
 /// zypper has succeeded, and asks for a reboot, or has updated itself.
 const ZYPPER_SUCCESSES: [&str; 2] = ["exit status 102", "exit status 103"];
+const END_POLL_INTERVAL: Duration = Duration::from_millis(200);
+const END_POLLS: usize = 150;
 const API_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn boot_id(host: &dyn Observe) -> Result<String, HostError> {
@@ -48,6 +50,17 @@ pub(super) fn boot_id(host: &dyn Observe) -> Result<String, HostError> {
 pub(super) fn parameters(host: &dyn Observe) -> Vec<PathBuf> {
     let is_on = |path: &PathBuf| host.read(path).is_ok_and(|value| value.as_deref() == Some(b"1\n"));
     PARAMETERS.iter().map(|name| Path::new("/proc/sys").join(name)).filter(is_on).collect()
+}
+
+/// Waits while the service removes itself. Until then, a new patch could not start it, and its process would count as outdated.
+pub(super) fn wait_for_end(host: &dyn Host) -> Result<(), HostError> {
+    for _ in 0..END_POLLS {
+        if !is_active(host, SERVICE.unit)? {
+            break;
+        }
+        host.sleep(END_POLL_INTERVAL);
+    }
+    Ok(())
 }
 
 /// Goes on from where the note says, up to the reboot or the end. Returns the stage that it has reached.

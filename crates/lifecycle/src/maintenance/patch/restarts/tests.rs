@@ -53,6 +53,8 @@ fn a_service_is_due_unless_its_restart_does_harm_or_nothing() {
         ("dbus.service", "dbus-daemon", "", Disruptive),
         ("getty@tty1.service", "agetty", "", Disruptive),
         ("systemd-networkd.service", "systemd-network", "", Disruptive),
+        ("ceph-osd@3.service", "ceph-osd", "", Disruptive),
+        ("nfs-mountd.service", "rpc.mountd", "", Disruptive),
         ("session-3.scope", "bash", "", NotRestartable),
         ("cron.service", "backup", "KillMode=process\nMainPID=5", NotRestartable),
         ("backup.service", "backup", "Type=oneshot", NotRestartable),
@@ -66,11 +68,16 @@ fn a_service_is_due_unless_its_restart_does_harm_or_nothing() {
 
 #[test]
 fn the_runtime_is_not_restarted_through_a_dependency() {
-    let mut host = with_service("iscsid.service", "iscsid", r#"RequiredBy=a.target "srv-a\\x2db.mount""#);
-    describe(&mut host, "a.target", "ConsistsOf=iscsid.service");
-    describe(&mut host, r"srv-a\x2db.mount", "");
+    let mut host = with_service("vault.service", "vault", r#"RequiredBy=a.target "srv-a\\x2db.service""#);
+    describe(&mut host, "a.target", "ConsistsOf=vault.service");
+    describe(&mut host, r"srv-a\x2db.service", "");
     assert_eq!(reasons(&host), [Due]);
-    describe(&mut host, r"srv-a\x2db.mount", "BoundBy=containerd.service");
+    for properties in ["RefuseManualStop=yes", "BoundBy=srv.mount"] {
+        describe(&mut host, r"srv-a\x2db.service", properties);
+        describe(&mut host, "srv.mount", "");
+        assert_eq!(reasons(&host), [Disruptive], "{properties}");
+    }
+    describe(&mut host, r"srv-a\x2db.service", "BoundBy=containerd.service");
     describe(&mut host, "containerd.service", "");
     assert_eq!(reasons(&host), [Essential]);
 }
