@@ -8,7 +8,7 @@ use lifecycle::settings::features::requests::{
     HardenHost, PlaceApiServerFiles, PlaceBackupFiles, SetHttpProxy, SetRegistries, TryApiServerFiles,
 };
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::FleetError;
 use crate::apply::Site;
@@ -44,7 +44,11 @@ impl Fleet<'_> {
         let (wanted, node) = (self.file.features(site.host), site.connection);
         match (action, wanted.registries, wanted.files, &self.file.encryption) {
             (Action::SetHttpProxy, ..) => {
-                wanted.http_proxy.map_or(Ok(()), |proxy| node.query(&SetHttpProxy(proxy)))
+                let warnings = wanted.http_proxy.map(|proxy| node.query(&SetHttpProxy(proxy))).transpose()?;
+                for message in warnings.into_iter().flatten() {
+                    (site.event)(&json!({ "event": "warning", "message": message }));
+                }
+                Ok(())
             }
             (Action::SetRegistries, Some(files), ..) => node.query(&SetRegistries(files)),
             (Action::PlaceFiles, _, Some(files), _) => node.query(&PlaceApiServerFiles(files)),
@@ -154,8 +158,6 @@ impl Fleet<'_> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

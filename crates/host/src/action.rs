@@ -67,6 +67,8 @@ pub enum Action<'a> {
         program: &'a Path,
         /// Written to the program's standard input.
         report: &'a [u8],
+        /// The variables of an HTTP proxy that this process does not have.
+        proxies: &'a [(String, Secret<String>)],
     },
     /// Runs the `etcdutl` at this path.
     EtcdUtility(&'a Path, &'a [String]),
@@ -228,9 +230,11 @@ impl Action<'_> {
             Self::EtcdUtility(program, arguments) => {
                 Invocation::new(&path(program), &arguments.iter().map(String::as_str).collect::<Vec<_>>())
             }
-            Self::Notify { program, .. } => {
-                Invocation { inherited: OF_USER, ..Invocation::new(&path(program), &[]) }
-            }
+            Self::Notify { program, proxies, .. } => Invocation {
+                inherited: OF_USER,
+                variables: proxies.to_vec(),
+                ..Invocation::new(&path(program), &[])
+            },
             Self::ImportImages(_, importer) => importer.invocation(),
             Self::MountImage { socket, image, directory } => {
                 ctr_images(socket, &["mount", image, &path(directory)])

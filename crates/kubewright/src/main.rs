@@ -20,6 +20,7 @@ use kubeadm::Difference;
 use kubeadm::actions::bundled::layout;
 use kubeadm::config::release_choice;
 use kubeadm::config::release_choice::ReleaseInputs;
+use kubeadm::context::http_proxy::supersedes;
 
 use cli::{Edition, Parsed};
 use commands::Failure;
@@ -44,7 +45,7 @@ fn run() -> ExitCode {
     let name = if IS_WINDOWS { cli::windows_name(&name) } else { name };
     let (called_as, release) = cli::called(&name);
     let mut arguments: Vec<_> = arguments.collect();
-    let surroundings = Surroundings::read();
+    let mut surroundings = Surroundings::read();
     let mut host = LocalHost::new(surroundings.search_path.as_deref());
     if IS_WINDOWS {
         host = host.also_searching(WINDOWS_PROGRAMS_DIR);
@@ -53,6 +54,12 @@ fn run() -> ExitCode {
         host = host.also_searching(layout::LOCAL_PROGRAMS).also_searching(layout::APART);
     }
     let host = WatchedHost::new(&host);
+    // If a file cannot be read, the host has noted that, and the run stops before its first change.
+    if called_as.does(Difference::PrefersStoredProxy)
+        && supersedes(&host, &surroundings.environment.proxies).unwrap_or(true)
+    {
+        surroundings.environment.proxies.clear();
+    }
     let asked = ReleaseInputs {
         option: cli::take_kubeadm_version(&mut arguments),
         variable: surroundings.kubeadm_version.clone(),

@@ -187,6 +187,12 @@ impl HttpProxy {
         &self.direct
     }
 
+    /// The valid entries of `NO_PROXY` that a user would have to name.
+    pub fn own_direct(&self) -> Vec<String> {
+        let valid = self.direct.iter().filter_map(|entry| parse_direct(entry).ok());
+        valid.filter(|entry| !ALWAYS_DIRECT.contains(&entry.as_str())).collect()
+    }
+
     /// Whether a host is reached without the proxy.
     pub fn is_bypassed_for(&self, host: &str, port: u16) -> bool {
         ProxyEnvironment::from_variables(&self.variables()).for_https(host, port).is_none()

@@ -1,5 +1,6 @@
 //! Plans for the fields `hardened`, `files`, `httpProxy`, `registries`, `backup` and `encryption`.
 
+use kubeadm::context::http_proxy::STORED;
 use lifecycle::machine::prepare::http_proxy::RuntimeExemption;
 use lifecycle::settings::features::FeatureChanges;
 use lifecycle::settings::own_settings::Altered;
@@ -30,6 +31,15 @@ impl Consequences {
     pub(super) fn of_features(host: &HostSpec, changes: &FeatureChanges) -> Self {
         let mut this = Self::default();
         this.step(host, Action::SetHttpProxy, Kind::File, &changes.http_proxy);
+        if changes.http_proxy.iter().any(|file| file.name == STORED && file.from.is_none()) {
+            let message = "will be used for all servers that have a host name, also your own registries, mirrors and S3 servers";
+            this.note(
+                Some(host),
+                "httpProxy",
+                message.into(),
+                "list in noProxy those that the proxy cannot reach",
+            );
+        }
         if let Some((reason, help)) = changes.http_proxy_exemption.map(RuntimeExemption::explanation) {
             this.note(Some(host), "httpProxy", format!("is not used for images here: {reason}"), help);
         }

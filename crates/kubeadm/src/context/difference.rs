@@ -47,6 +47,10 @@ pub enum Difference {
     /// - kubewright: also in `/usr/local/bin` and `/opt/bin`
     /// - why: `node prepare` may install programs there, and `sudo` may not search them
     SearchesOptBin,
+    /// - kubeadm: copies the proxy variables of its shell into the manifests of the control plane, and into kube-proxy
+    /// - kubewright: on a host with a stored HTTP proxy, ignores them if they name that proxy, or that of `/etc/environment`
+    /// - why: every login gets such variables unasked, with a password and without the addresses of the cluster
+    PrefersStoredProxy,
 
     // Output
     /// - kubeadm: prints errors, warnings and findings in kubeadm's words

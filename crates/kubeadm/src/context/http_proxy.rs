@@ -15,6 +15,8 @@ use super::environment_file::variables;
 
 /// The private file with the variables of the stored proxy, in the format of systemd's `EnvironmentFile`.
 pub const STORED: &str = "/etc/kubewright/http-proxy.env";
+/// The variables that every login gets, on Ubuntu also through `sudo`.
+pub const LOGIN_VARIABLES: &str = "/etc/environment";
 /// The server that stands for the internet. A proxy that permits only some servers is most likely to permit this one.
 pub const OUTSIDE_SERVER: (&str, u16) = ("registry.k8s.io", 443);
 const PROXY_PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,6 +37,20 @@ pub fn with_stored(host: &dyn Observe, given: &[(String, String)]) -> Result<Pro
     let is_decided = given.iter().any(|(name, _)| name.eq_ignore_ascii_case("HTTPS_PROXY"));
     let Some(proxy) = (if is_decided { None } else { stored(host)? }) else { return Ok(given.to_vec()) };
     Ok(given.iter().filter(|(name, _)| !is_proxy_variable(name)).cloned().chain(proxy.variables()).collect())
+}
+
+/// Whether the stored proxy takes the place of these variables of a shell. Only another proxy than the stored one and that of all
+/// logins is a choice of the user.
+pub fn supersedes(host: &dyn Observe, given: &[(String, String)]) -> Result<bool, HostError> {
+    let is_proxy = |name: &str| ["HTTPS_PROXY", "HTTP_PROXY"].iter().any(|it| name.eq_ignore_ascii_case(it));
+    let proxies: Vec<_> = given.iter().filter(|(name, _)| is_proxy(name)).collect();
+    let Some(stored) = (if proxies.is_empty() { None } else { stored(host)? }) else { return Ok(false) };
+    let of_logins = of_file(host, Path::new(LOGIN_VARIABLES))?;
+    let names_stored = |url: &String| {
+        HttpProxy::from_variables(&[("HTTPS_PROXY".into(), url.clone())])
+            .is_some_and(|it| it.address() == stored.address())
+    };
+    Ok(proxies.into_iter().all(|variable| of_logins.contains(variable) || names_stored(&variable.1)))
 }
 
 /// Whether variables name a proxy of any kind for https.
@@ -64,61 +80,70 @@ pub enum ProxyTrouble {
     Unreachable(String),
     /// It asks for other credentials.
     Unauthorized,
+    /// It opens no tunnel to [`OUTSIDE_SERVER`], with this status if it has sent one. It may still permit the servers that the host needs.
+    Refused(Option<u16>),
 }
 
 impl ProxyTrouble {
-    /// Asks the proxy for a tunnel. `None` says only that it has neither of these troubles: it may still refuse a server.
+    /// Asks the proxy for a tunnel. Returns `None` if the proxy opens it, or if nothing could be tried.
     pub fn observe(host: &dyn Observe, proxy: &HttpProxy) -> Option<Self> {
         let (server, port) = OUTSIDE_SERVER;
-        match connect(host, proxy.address(), Some(&proxy.tunnel_request(&format!("{server}:{port}")))) {
-            Err(reason) => Some(Self::Unreachable(reason)),
-            Ok(line) => {
-                let status = line.split(|byte| *byte == b' ').nth(1).map(<[u8]>::trim_ascii);
-                // tinyproxy answers a wrong password with 401, and only a missing one with 407.
-                matches!(status, Some(b"401" | b"407")).then_some(Self::Unauthorized)
-            }
+        let line =
+            match connect(host, proxy.address(), Some(&proxy.tunnel_request(&format!("{server}:{port}")))) {
+                Ok(line) => String::from_utf8_lossy(&line?).into_owned(),
+                Err(reason) => return Some(Self::Unreachable(reason)),
+            };
+        match line.strip_prefix("HTTP/").and_then(|rest| rest.split_whitespace().nth(1)?.parse().ok()) {
+            Some(200..300) => None,
+            // tinyproxy answers a wrong password with 401, and only a missing one with 407.
+            Some(401 | 407) => Some(Self::Unauthorized),
+            status => Some(Self::Refused(status)),
         }
     }
 
     /// The sentence that names the cause.
     pub fn message(&self, proxy: &HttpProxy) -> String {
-        match self {
-            Self::Unreachable(reason) => format!("the HTTP proxy {proxy} is unreachable: {reason}"),
-            Self::Unauthorized if proxy.credentials().is_some() => {
-                format!("the HTTP proxy {proxy} rejects the user or the password")
-            }
-            Self::Unauthorized => format!("the HTTP proxy {proxy} requires a user and a password"),
-        }
-    }
-
-    /// The error of a command that needs the proxy.
-    pub fn into_error(self, proxy: &HttpProxy) -> HostError {
-        let help = match self {
-            Self::Unreachable(_) => {
-                "start the proxy, or let this host reach it, and run the same command again. If the proxy has moved, give its URL to \
-                 --http-proxy of `kubewright node prepare`"
-            }
-            Self::Unauthorized => {
-                "give the right user to --http-proxy, and the right password to --http-proxy-password-file of `kubewright node prepare`. \
-                 The proxy must accept Basic authentication"
-            }
+        let (server, _) = OUTSIDE_SERVER;
+        let problem = match self {
+            Self::Unreachable(reason) => format!("is unreachable: {reason}"),
+            Self::Unauthorized if proxy.credentials().is_some() => "rejects the user or the password".into(),
+            Self::Unauthorized => "requires a user and a password".into(),
+            Self::Refused(Some(status)) => format!("refuses a connection to {server} with status {status}"),
+            Self::Refused(None) => format!("gives no HTTP response to a request for {server}"),
         };
-        HostError::HttpProxy { reason: self.message(proxy), help: help.into() }
+        format!("the HTTP proxy {proxy} {problem}")
     }
 }
 
-/// Fails if the proxy is unreachable, or rejects its credentials.
-pub fn require_working(host: &dyn Observe, proxy: &HttpProxy) -> Result<(), HostError> {
-    ProxyTrouble::observe(host, proxy).map_or(Ok(()), |trouble| Err(trouble.into_error(proxy)))
+/// Fails if the proxy is unreachable, or rejects its credentials. Returns a warning if it only refuses [`OUTSIDE_SERVER`].
+pub fn require_working(host: &dyn Observe, proxy: &HttpProxy) -> Result<Option<String>, HostError> {
+    let Some(trouble) = ProxyTrouble::observe(host, proxy) else { return Ok(None) };
+    let reason = trouble.message(proxy);
+    let help = match trouble {
+        ProxyTrouble::Refused(_) => {
+            return Ok(Some(format!(
+                "{reason}, so it is not known to work; check that it permits this host and the servers that it needs"
+            )));
+        }
+        ProxyTrouble::Unreachable(_) => {
+            "start the proxy, or let this host reach it, and run the same command again. If the proxy has moved, give its URL to \
+             --http-proxy"
+        }
+        ProxyTrouble::Unauthorized => {
+            "give the right user to --http-proxy, and the right password to --http-proxy-password-file. \
+             The proxy must accept Basic authentication"
+        }
+    };
+    Err(HostError::HttpProxy { reason, help: format!("{help}. See: kubewright explain host.http-proxy") })
 }
 
-/// Connects to the first address of a server that accepts. Returns the first line of its reply to a request, which is empty if
-/// there is none or if nothing could be tried. The error says why no address is reachable.
+/// Connects to the first address of a server that accepts. Returns the first line of its reply to a request, or `None` if nothing
+/// could be tried. The error says why no address is reachable.
 pub fn connect(
     host: &dyn Observe,
     (name, port): (&str, u16),
     request: Option<&[u8]>,
-) -> Result<Vec<u8>, String> {
+) -> Result<Option<Vec<u8>>, String> {
     let unresolved = || "its name cannot be resolved".to_owned();
     let mut reason = unresolved();
     let addresses = name.parse().map(|address| vec![address]).or_else(|_| host.resolve(name));
@@ -131,8 +156,8 @@ pub fn connect(
             request,
             timeout: PROXY_PROBE_TIMEOUT,
         }) {
-            Ok(line) => return Ok(line),
-            Err(ProbeError::NotSent(_)) => return Ok(Vec::new()),
+            Ok(line) => return Ok(Some(line)),
+            Err(ProbeError::NotSent(_)) => return Ok(None),
             Err(error) => reason = error.to_string(),
         }
     }
@@ -155,8 +180,9 @@ mod tests {
         let check = |url: &str, on_probe: OnProbe, expected: Option<&str>| {
             let (mut host, setting) = (FakeHost::ready(), HttpProxySetting::parse(url, None, &[]).unwrap());
             host.on_probe = on_probe;
-            let error = require_working(&host, setting.proxy().unwrap()).err();
-            assert_eq!(error.map(|it| it.to_string()).as_deref(), expected);
+            let said =
+                require_working(&host, setting.proxy().unwrap()).unwrap_or_else(|it| Some(it.to_string()));
+            assert_eq!(said.as_deref().and_then(|it| it.split(", so").next()), expected);
         };
         let rejected = Some("the HTTP proxy http://ann@proxy:1 rejects the user or the password");
         check("ann:hunter2@proxy:1", |_| Ok(b"HTTP/1.0 401 Unauthorized\r\n".into()), rejected);
@@ -165,7 +191,28 @@ mod tests {
         check("proxy:1", |_| Ok(b"HTTP/1.1 407 Who\r\n".into()), required);
         let down = Some("the HTTP proxy http://proxy:1 is unreachable: connection refused");
         check("proxy:1", |_| Err(ProbeError::Rejected(ErrorKind::ConnectionRefused)), down);
-        check("proxy:1", |_| Ok(b"HTTP/1.1 403 Forbidden\r\n".into()), None);
+        let refused =
+            Some("the HTTP proxy http://proxy:1 refuses a connection to registry.k8s.io with status 403");
+        check("proxy:1", |_| Ok(b"HTTP/1.1 403 Forbidden\r\n".into()), refused);
+        let no_proxy =
+            Some("the HTTP proxy http://proxy:1 gives no HTTP response to a request for registry.k8s.io");
+        check("proxy:1", |_| Ok(b"SSH-2.0-OpenSSH 200\r\n".into()), no_proxy);
+        check("proxy:1", |_| Ok(b"HTTP/1.0 200 Connection established\r\n".into()), None);
+    }
+
+    #[test]
+    fn the_stored_proxy_supersedes_only_variables_that_nobody_has_chosen() {
+        let mut host = FakeHost::ready();
+        host.file(LOGIN_VARIABLES, "export https_proxy='http://former:1'\n");
+        let check = |host: &FakeHost, name: &str, value: &str, expected: bool| {
+            assert_eq!(supersedes(host, &[(name.into(), value.into())]).unwrap(), expected, "{name}={value}");
+        };
+        check(&host, "https_proxy", "http://former:1", false);
+        host.file(STORED, "HTTPS_PROXY=\"http://ann:new@stored:1\"\n");
+        check(&host, "https_proxy", "http://former:1", true);
+        check(&host, "HTTP_PROXY", "ann:old@stored:1", true);
+        check(&host, "HTTPS_PROXY", "http://chosen:1", false);
+        check(&host, "HTTPS_PROXY", "", false);
     }
 
     #[test]

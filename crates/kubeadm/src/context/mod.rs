@@ -19,7 +19,7 @@ use cluster::api::version::KubernetesVersion;
 use cluster::api::{Warning, WarningCode};
 use cluster::kube::{FetchError, fetch_at_most, fetch_text};
 use cluster::release::Release;
-use host::{Host, HostError};
+use host::{Host, HostError, Secret};
 use jiff::Timestamp;
 
 use crate::Event;
@@ -125,6 +125,11 @@ impl Context<'_> {
         http_proxy::with_stored(self.host, &self.environment.proxies)
     }
 
+    /// Like [`Self::outbound_proxies`], for a program that this one runs.
+    pub fn secret_proxies(&self) -> Result<Vec<(String, Secret<String>)>, HostError> {
+        Ok(self.outbound_proxies()?.into_iter().map(|(name, value)| (name, Secret::new(value))).collect())
+    }
+
     /// The HTTPS proxy for a host. If the stored proxy cannot be read, the host has noted that, and the run names the file.
     pub fn proxy_for(&self, host: &str, port: u16) -> Option<String> {
         let proxies = ProxyEnvironment::from_variables(&self.outbound_proxies().ok()?);
@@ -134,7 +139,7 @@ impl Context<'_> {
     /// Fails if downloads go through a proxy that is unreachable, or rejects its credentials. Call it when a download has failed.
     pub fn require_working_proxy(&self) -> Result<(), HostError> {
         let proxy = HttpProxy::from_variables(&self.outbound_proxies()?);
-        proxy.map_or(Ok(()), |proxy| http_proxy::require_working(self.host, &proxy))
+        proxy.map_or(Ok(()), |proxy| http_proxy::require_working(self.host, &proxy).map(drop))
     }
 
     /// Downloads a text, through the proxy for its host.

@@ -118,7 +118,7 @@ fn news(cause: &Cause) -> impl Iterator<Item = String> {
 
 /// Passes `report` to `program`, to show that notifications arrive.
 pub fn check(context: Context<'_>, program: &Path, report: &[u8]) -> Result<(), HostError> {
-    context.host.act(Action::Notify { program, report })
+    context.host.act(Action::Notify { program, report, proxies: &context.secret_proxies()? })
 }
 
 /// Passes `report` to `program` if something changed since the last notification. Returns whether it did.
@@ -132,7 +132,7 @@ pub fn notify(
     let (next, is_news) = memory.after(diagnosis.causes.iter().flat_map(news).collect());
     if is_news {
         // If the program fails, the state is not saved, so the next check notifies again.
-        context.host.act(Action::Notify { program, report })?;
+        check(context, program, report)?;
     }
     if next != memory {
         Note::ReportedFaults.of(context).save(context.host, &next)?;

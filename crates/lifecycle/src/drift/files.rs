@@ -9,6 +9,7 @@ use kubeadm::observed::node_files::{
 };
 
 use super::Content;
+use crate::machine::prepare::http_proxy;
 
 /// Reads the checked files, and fits a baseline to them. The baseline may be that of a release that checked other files, and
 /// such a difference is no drift.
@@ -34,7 +35,8 @@ pub(super) fn observe(
     let mut copies = NodeFiles::observe(host, &layout).personal_copies(files)?;
     copies.retain(|copy| !is_overriding_copy(copy) && !is_mentioned_in(baseline, copy));
     for contents in [&mut found, baseline] {
-        contents.retain(|name, _| !copies.contains(Path::new(name)));
+        // Plans compare the proxy with the cluster file, and its drop-in means nothing without the other files.
+        contents.retain(|name, _| !copies.contains(Path::new(name)) && name != http_proxy::DROP_IN);
     }
     Ok(found)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use host::action::Action;
 use host::packages::{PackageAction, PackageManager};
-use host::{HostError, Observe, Secret};
+use host::{HostError, Observe};
 
 use crate::Context;
 use crate::actions::bundled::doing;
@@ -39,8 +39,7 @@ pub fn run(
     manager: PackageManager,
     action: PackageAction<'_>,
 ) -> Result<String, HostError> {
-    let secret = |(name, value)| (name, Secret::new(value));
-    let proxies: Vec<_> = context.outbound_proxies()?.into_iter().map(secret).collect();
+    let proxies = context.secret_proxies()?;
     let attempt = || {
         wait(context, manager)?;
         context.host.act_and_read(match proxies.as_slice() {

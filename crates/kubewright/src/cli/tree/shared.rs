@@ -142,7 +142,7 @@ pub const BUNDLE_DIGEST: Flag = Flag::text(
 pub const TRUSTED_ROOT: Flag = Flag::text(
     "trusted-root",
     "",
-    "Sigstore's trusted_root.json, for files that are signed with another Sigstore instance than the public one.",
+    "Sigstore's trusted_root.json, for keys that are newer than Kubewright, or for another Sigstore instance than the public one.",
 );
 
 /// The flags for downloading and verifying the files of other projects.

@@ -5,7 +5,7 @@ use std::path::Path;
 use cluster::api::http_proxy::HttpProxy;
 use host::{Code, ShellWord};
 use kubeadm::context::http_proxy::{
-    OUTSIDE_SERVER, ProxyTrouble, connect, names_proxy, of_file, of_process, stored,
+    LOGIN_VARIABLES, OUTSIDE_SERVER, ProxyTrouble, connect, names_proxy, of_file, of_process, stored,
 };
 use kubeadm::observed::service::Service;
 
@@ -17,8 +17,6 @@ use crate::doctor::part::Part;
 
 pub(super) const RULES: &[Rule] = &[|look| proxy_of_containerd(look).into_iter().collect()];
 
-/// The variables that all logins get.
-const LOGIN_VARIABLES: &str = "/etc/environment";
 const PASSWORD_FILE: &str = "PASSWORD_FILE";
 
 fn proxy_of_containerd(look: &Look<'_>) -> Option<Fault> {
@@ -39,6 +37,9 @@ fn proxy_of_containerd(look: &Look<'_>) -> Option<Fault> {
         format!("containerd cannot pull images: {}", trouble.message(&proxy)),
     );
     Some(match trouble {
+        // Many proxies permit only the registries that their site uses.
+        ProxyTrouble::Refused(_) => Fault::note(Part::Runtime, failing.code, trouble.message(&proxy))
+            .decide("if images cannot be pulled, check that the proxy permits this node and the registries of its Pods"),
         ProxyTrouble::Unreachable(_) => failing.decide("start the proxy, or let this node reach it"),
         ProxyTrouble::Unauthorized
             if look.observed("the unit of containerd", service.has_own_proxy(look.host))? =>
@@ -105,7 +106,10 @@ fn fault(look: &Look<'_>, code: Code, message: String) -> Fault {
 }
 
 fn store(proxy: &HttpProxy, text: &str) -> Step {
-    let command = format!("kubewright node prepare --http-proxy {}", ShellWord::new(&proxy.to_string()));
+    let mut command = format!("kubewright node prepare --http-proxy {}", ShellWord::new(&proxy.to_string()));
+    if let direct @ [_, ..] = proxy.own_direct().as_slice() {
+        command += &format!(" --no-proxy {}", ShellWord::new(&direct.join(",")));
+    }
     match proxy.credentials() {
         Some(_) => Step::repair(text, format!("{command} --http-proxy-password-file {PASSWORD_FILE}"))
             .with_placeholders(&[PASSWORD_FILE]),

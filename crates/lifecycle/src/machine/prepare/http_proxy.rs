@@ -7,16 +7,20 @@ mod apt;
 use std::net::IpAddr;
 use std::path::Path;
 
+use cluster::api::endpoint::parse_host_port;
 use cluster::api::http_proxy::{HttpProxy, HttpProxySetting};
 use cluster::api::ip::is_global_unicast;
+use cluster::artifacts::kubeconfig::Kubeconfig;
+use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use host::action::Action;
-use host::{HostError, Observe};
+use host::{HostError, Observe, Secret};
 use kubeadm::Context;
 use kubeadm::actions::bundled::doing;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::node::known_runtime;
-use kubeadm::context::event::{Notice, Warning, WarningPrefix};
+use kubeadm::context::event::Notice;
 use kubeadm::context::http_proxy::{STORED, names_proxy, of_process, require_working, stored};
+use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::service::Service;
 use kubeadm::situation::{Operation, Permit};
 use serde::{Deserialize, Serialize};
@@ -26,7 +30,8 @@ use super::facts::{CONTAINERD, Facts};
 use super::step::{Content, Step};
 use super::{Preparation, plan, runtime};
 
-const DROP_IN: &str = "/etc/systemd/system/containerd.service.d/kubewright-http-proxy.conf";
+/// The drop-in that lets containerd read the stored proxy.
+pub(crate) const DROP_IN: &str = "/etc/systemd/system/containerd.service.d/kubewright-http-proxy.conf";
 /// The first line of each file.
 const ORIGIN: &str = "Written by `kubewright node prepare --http-proxy`, which also replaces and removes it.";
 
@@ -119,11 +124,11 @@ impl ProxyPlan {
         }
     }
 
-    /// Refuses to store a proxy that does not work, or to replace something that is no file.
-    pub(super) fn check(&self, host: &dyn Observe) -> Result<(), PrepareError> {
+    /// Refuses to store a proxy that does not work, or to replace something that is no file. Returns a warning if it may not work.
+    pub(super) fn check(&self, host: &dyn Observe) -> Result<Option<String>, PrepareError> {
+        plan::require_places(host, &self.steps)?;
         let is_new = self.steps.iter().any(|step| step.file() == Some(Path::new(STORED)));
-        self.setting.proxy().filter(|_| is_new).map_or(Ok(()), |proxy| require_working(host, proxy))?;
-        plan::require_places(host, &self.steps)
+        Ok(self.setting.proxy().filter(|_| is_new).map_or(Ok(None), |proxy| require_working(host, proxy))?)
     }
 
     /// Performs the steps. Pods keep running while containerd restarts.
@@ -153,50 +158,55 @@ impl ProxyPlan {
         }
     }
 
-    /// Warns if the container runtime does not get the proxy.
-    pub(super) fn warn(&self, context: Context<'_>) {
-        if let Some((reason, help)) = self.exemption.map(RuntimeExemption::explanation) {
-            warn(context, format!("{reason}; {help}"));
-        }
+    /// The warning that the container runtime does not get the proxy.
+    pub(super) fn warning(&self) -> Option<String> {
+        self.exemption.map(RuntimeExemption::explanation).map(|(reason, help)| format!("{reason}; {help}"))
     }
 }
 
-/// Sets only the proxy, also on a node that `node prepare` has not prepared.
+/// Sets only the proxy, also on a node that `node prepare` has not prepared. Also returns warnings.
 pub async fn set(
     context: Context<'_>,
     setting: &HttpProxySetting,
     dry_run: bool,
-) -> Result<Preparation<()>, PrepareError> {
+) -> Result<(Preparation<()>, Vec<String>), PrepareError> {
     let _permit = (!dry_run).then(|| Permit::on_host(context, Operation::NodePrepare)).transpose()?;
     let plan = ProxyPlan::observe(context, setting)?;
-    plan.check(context.host)?;
-    plan.warn(context);
+    let warnings = plan.check(context.host)?.into_iter().chain(plan.warning()).collect();
     if dry_run {
-        plan.steps
-            .iter()
-            .for_each(|step| context.tell(Notice::Would(format!("Would {}", step.sentence())).into()));
-        return Ok(Preparation::DryRun);
+        for step in &plan.steps {
+            context.tell(Notice::Would(format!("Would {}", step.sentence())).into());
+        }
+        return Ok((Preparation::DryRun, warnings));
     }
     plan.perform(context, &mut Earlier::load(context.host, context.state_directory)?.unwrap_or_default())
         .await?;
-    Ok(if plan.steps.is_empty() { Preparation::NothingToDo } else { Preparation::Done(()) })
+    Ok((if plan.steps.is_empty() { Preparation::NothingToDo } else { Preparation::Done(()) }, warnings))
 }
 
-/// Warns if this run has a proxy that the host's containerd will lack. Call it only if no proxy is stored.
-pub(super) fn warn_of_variable(context: Context<'_>) -> Result<(), HostError> {
+/// The warning that this run has a proxy that the host's containerd will lack. Call it only if no proxy is stored.
+pub(super) fn warning_of_variable(context: Context<'_>) -> Result<Option<String>, HostError> {
     let host = context.host;
-    if names_proxy(&context.environment.proxies)
-        && !Service::observe(host, CONTAINERD).map_or(Ok(false), |it| it.has_own_proxy(host))?
-    {
-        let message = "HTTPS_PROXY applies only to this run, so containerd will pull images without a proxy. To store the proxy, give \
-             it to --http-proxy of `kubewright node prepare`, or to httpProxy in the cluster file";
-        warn(context, message.into());
-    }
-    Ok(())
+    let message = "HTTPS_PROXY applies only to this run, so containerd will pull images without a proxy. To store the proxy, give it to \
+         --http-proxy of `kubewright node prepare`, or to httpProxy in the cluster file";
+    let is_due = names_proxy(&context.environment.proxies)
+        && !Service::observe(host, CONTAINERD).map_or(Ok(false), |it| it.has_own_proxy(host))?;
+    Ok(is_due.then(|| message.into()))
 }
 
-fn warn(context: Context<'_>, message: String) {
-    context.tell(Warning::new(message).prefixed(WarningPrefix::Phase("prepare")).into());
+/// What this node knows of its cluster without asking it: the endpoint, the domain, and the beginning of the Service range, which has
+/// the Services of DNS and of the API server. Network plugins inherit containerd's proxy, and ask that Service.
+pub fn own_cluster(host: &dyn Observe) -> Result<Vec<String>, HostError> {
+    let kubeconfig = host.read(Path::new(KUBELET_KUBECONFIG))?.map(Secret::new);
+    let endpoint = kubeconfig.and_then(|text| {
+        let kubeconfig = Kubeconfig::parse(&String::from_utf8_lossy(text.expose())).ok()?;
+        let authority = kubeconfig.current_cluster()?.1.server().split('/').nth(2)?.to_owned();
+        Some(parse_host_port(&authority).ok()?.0)
+    });
+    let KubeletSettings { cluster_dns, cluster_domain, .. } = KubeletSettings::observe(host);
+    let services =
+        cluster_dns.iter().map(|address| format!("{address}/{}", if address.is_ipv4() { 28 } else { 124 }));
+    Ok(services.chain(cluster_domain.map(|domain| format!(".{domain}"))).chain(endpoint).collect())
 }
 
 /// The networks of the interfaces that have a default route. They stand for nodes with public addresses. Single addresses are left

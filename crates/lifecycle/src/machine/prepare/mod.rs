@@ -173,10 +173,15 @@ async fn carry_out(
         None => ProxyPlan::of_stored(context),
     };
     let proxy = proxy_plan()?;
-    match &proxy {
+    let warn = |message: Option<String>| {
+        if let Some(message) = message {
+            context.tell(Warning::new(message).prefixed(WarningPrefix::Phase("prepare")).into());
+        }
+    };
+    warn(match &proxy {
         Some(proxy) => proxy.check(host)?,
-        None => http_proxy::warn_of_variable(context)?,
-    }
+        None => http_proxy::warning_of_variable(context)?,
+    });
     let proxy_steps = proxy.as_ref().map_or(&[][..], |proxy| &proxy.steps);
     plan::require_places(host, &steps)?;
     spare_node(host, &steps)?;
@@ -192,7 +197,7 @@ async fn carry_out(
     let mut earlier = earlier.unwrap_or_default();
     let identity = facts.identity.clone();
     if proxy_steps.is_empty() && steps.is_empty() && images.is_empty() {
-        proxy.iter().for_each(|proxy| proxy.warn(context));
+        warn(proxy.as_ref().and_then(ProxyPlan::warning));
         Note::Preparing.of(context).remove(host)?;
         return Ok(Preparation::NothingToDo);
     }
@@ -210,7 +215,7 @@ async fn carry_out(
     // containerd and the repository of Kubernetes may be new, and their part of the proxy is known only now.
     if let Some(proxy) = proxy_plan()? {
         proxy.perform(context, &mut earlier).await?;
-        proxy.warn(context);
+        warn(proxy.warning());
     }
     import_archives(context, &images)?;
     Note::Preparing.of(context).remove(host)?;

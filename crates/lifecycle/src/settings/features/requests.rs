@@ -43,17 +43,17 @@ impl Request for FindFeatures {
     }
 }
 
-/// Gives the host this HTTP proxy.
+/// Gives the host this HTTP proxy. The answer has warnings.
 #[derive(Serialize, Deserialize)]
 pub struct SetHttpProxy(pub HttpProxySetting);
 
 impl Request for SetHttpProxy {
-    type Answer = ();
+    type Answer = Vec<String>;
     const NAME: &str = "httpProxy";
     const DOING: &str = "setting the HTTP proxy";
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
-        Ok(http_proxy::set(agent.context, &self.0, false).await.map(drop)?)
+        Ok(http_proxy::set(agent.context, &self.0, false).await?.1)
     }
 }
 

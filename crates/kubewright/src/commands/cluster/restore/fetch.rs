@@ -11,6 +11,7 @@ use lifecycle::etcd::snapshot::read_key;
 
 use super::again;
 use crate::cli::names;
+use crate::commands::cluster::http_proxy::DownloadRoute;
 use crate::commands::cluster::usage;
 use crate::commands::private_cache::private_cache;
 use crate::commands::{Command, Failure, wait};
@@ -65,7 +66,10 @@ pub(super) fn fetch<'a>(
         Some(name) => (name.to_owned(), None, None),
         None => {
             let destination = Destination::Named(settings.place);
+            let route = DownloadRoute::choose(context, file.proxy_for_downloads().as_ref());
+            let context = route.context(context);
             let without_target = |error: BackupError| {
+                route.explain_failure(context);
                 again(
                     Failure::of(&error),
                     "Without the target: add --copy FILE for a backup on this machine, or --recover for surviving data",

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use cluster::api::http_proxy::HttpProxySetting;
+use cluster::api::http_proxy::{HttpProxy, HttpProxySetting};
 use host::Secret;
-use kubeadm::Environment;
-use kubeadm::context::http_proxy::require_working;
+use kubeadm::context::http_proxy::{require_working, stored};
+use kubeadm::{Environment, Event};
 use lifecycle::machine::prepare::{Preparation, http_proxy, is_in_use};
 use serde_json::json;
 
@@ -49,7 +49,14 @@ pub(super) fn setting(command: &Command<'_>) -> Result<Option<HttpProxySetting>,
             .map_err(|reason| {
                 usage(&format!("--http-proxy: {reason}"), "see: kubewright node prepare --help")
             })?;
-    Ok(Some(setting.with_direct([names::POD_RANGE, names::SERVICE_CIDR].map(|range| flags.string(range)))))
+    // A new password or URL must not send the user's own servers to the proxy.
+    let former = if flags.changed(names::NO_PROXY) {
+        None
+    } else {
+        stored(command.context.host).map_err(|e| Failure::of(&e))?
+    };
+    let ranges = [names::POD_RANGE, names::SERVICE_CIDR].map(|range| flags.string(range));
+    Ok(Some(setting.with_direct(former.iter().flat_map(HttpProxy::own_direct)).with_direct(ranges)))
 }
 
 /// Whether this is a node, and no flag asks for more than the proxy. Such a run must not download another Kubernetes.
@@ -61,13 +68,16 @@ pub(super) fn is_all_that_changes(command: &Command<'_>) -> Result<bool, Failure
 
 /// Changes only the proxy, and prints the result.
 pub(super) fn set_alone(command: &Command<'_>, setting: &HttpProxySetting) -> Result<(), Failure> {
+    let own_cluster = http_proxy::own_cluster(command.context.host).map_err(|e| Failure::of(&e))?;
+    let setting = &setting.clone().with_direct(own_cluster);
     let dry_run = command.invocation.flags.bool(names::DRY_RUN);
     let state = setting
         .proxy()
         .map_or("has no stored HTTP proxy".into(), |proxy| format!("has stored the HTTP proxy {proxy}"));
-    let (text, result) = match wait(http_proxy::set(command.context, setting, dry_run))?
-        .map_err(|e| Failure::of(&e))?
-    {
+    let (preparation, warnings) =
+        wait(http_proxy::set(command.context, setting, dry_run))?.map_err(|e| Failure::of(&e))?;
+    warnings.into_iter().for_each(|warning| command.context.tell(Event::warning(warning)));
+    let (text, result) = match preparation {
         Preparation::Done(()) => (format!("\nThis node {state}.\n"), "done"),
         Preparation::NothingToDo => (format!("This node {state}; nothing was changed.\n"), "already-done"),
         Preparation::DryRun => (NOTHING_CHANGED.into(), "dry-run"),

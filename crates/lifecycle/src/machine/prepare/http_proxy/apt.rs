@@ -1,6 +1,7 @@
 //! The proxy in apt's own settings, so that unattended upgrades and the administrator's apt use it too.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use cluster::api::endpoint::parse_host_port;
 use cluster::api::http_proxy::HttpProxy;
@@ -26,9 +27,28 @@ pub(super) fn files(host: &dyn Observe, proxy: Option<&HttpProxy>) -> Result<[Wa
         let (user, password) = proxy.credentials()?;
         Some(format!("machine {} login {user} password {password}\n", proxy.plain_url()))
     });
-    let settings =
-        proxy.map(|proxy| Ok::<_, PrepareError>(render(proxy, &apt_sources(host)?))).transpose()?;
+    let settings = proxy.map(|proxy| Ok::<_, PrepareError>(render(proxy, &mirrors(host)?))).transpose()?;
     Ok([(CREDENTIALS, 0o600, credentials), (SETTINGS, 0o644, settings)])
+}
+
+/// The URLs of apt's sources. Cloud images name a file that lists them.
+fn mirrors(host: &dyn Observe) -> Result<Vec<String>, PrepareError> {
+    let mut urls = apt_sources(host)?;
+    let lists: BTreeSet<String> = urls
+        .iter()
+        .filter_map(|url| url.strip_prefix("mirror+file:"))
+        .map(|path| path.trim_end_matches('/').into())
+        .collect();
+    for list in lists {
+        let text = host.read(Path::new(&list))?.unwrap_or_default();
+        urls.extend(
+            String::from_utf8_lossy(&text)
+                .lines()
+                .filter_map(|line| line.split_whitespace().next())
+                .map(str::to_owned),
+        );
+    }
+    Ok(urls)
 }
 
 /// apt exempts only single hosts from its proxy. So domains and ranges are applied to the hosts of its present sources.

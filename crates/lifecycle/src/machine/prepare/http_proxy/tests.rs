@@ -1,3 +1,4 @@
+use cluster::artifacts::layout::KUBELET_CONFIG;
 use kubeadm::testbed::Testbed;
 use kubeadm::testbed::fake_host::FakeHost;
 
@@ -101,4 +102,15 @@ fn a_public_network_of_the_host_is_reached_directly() {
     host.addresses = vec![[203, 0, 113, 5].into()];
     host.routes = vec![(([0, 0, 0, 0].into(), 0), "eth0")];
     assert_eq!(planned(&host, URL).setting.proxy().unwrap().direct().last().unwrap(), "203.0.113.0/24");
+}
+
+#[test]
+fn a_node_exempts_the_endpoint_and_the_first_services_of_its_cluster() {
+    let mut host = FakeHost::ready();
+    host.file(KUBELET_CONFIG, "clusterDNS: [198.18.0.10]\nclusterDomain: prod.example\n").file(
+        KUBELET_KUBECONFIG,
+        "current-context: a\ncontexts: [{name: a, context: {cluster: b}}]\nclusters: [{name: b, cluster: {server: 'https://api.example:6443'}}]",
+    );
+    let setting = HttpProxySetting::parse(URL, None, &[]).unwrap().with_direct(own_cluster(&host).unwrap());
+    assert_eq!(setting.proxy().unwrap().own_direct(), ["198.18.0.0/28", ".prod.example", "api.example"]);
 }
