@@ -20,7 +20,7 @@ use kubeadm::Difference;
 use kubeadm::actions::bundled::layout;
 use kubeadm::config::release_choice;
 use kubeadm::config::release_choice::ReleaseInputs;
-use kubeadm::context::http_proxy::supersedes;
+use kubeadm::context::http_proxy::without_superseded;
 
 use cli::{Edition, Parsed};
 use commands::Failure;
@@ -54,11 +54,10 @@ fn run() -> ExitCode {
         host = host.also_searching(layout::LOCAL_PROGRAMS).also_searching(layout::APART);
     }
     let host = WatchedHost::new(&host);
-    // If a file cannot be read, the host has noted that, and the run stops before its first change.
-    if called_as.does(Difference::PrefersStoredProxy)
-        && supersedes(&host, &surroundings.environment.proxies).unwrap_or(true)
-    {
-        surroundings.environment.proxies.clear();
+    if called_as.does(Difference::PrefersStoredProxy) {
+        // If a file cannot be read, the host has noted that, and the run stops before its first change.
+        surroundings.environment.proxies =
+            without_superseded(&host, surroundings.environment.proxies).unwrap_or_default();
     }
     let asked = ReleaseInputs {
         option: cli::take_kubeadm_version(&mut arguments),

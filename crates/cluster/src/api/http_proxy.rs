@@ -74,12 +74,10 @@ impl HttpProxySetting {
         }
     }
 
-    /// Lets these names, addresses and ranges be reached directly too.
+    /// The same setting, with [further exemptions](HttpProxy::exempt).
     pub fn with_direct(mut self, entries: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         if let Self::Through(proxy) = &mut self {
-            // An invalid range or name is reported where it is used.
-            let valid = entries.into_iter().filter_map(|entry| parse_direct(entry.as_ref().trim()).ok());
-            valid.for_each(|entry| proxy.add_direct(&entry));
+            proxy.exempt(entries);
         }
         self
     }
@@ -144,6 +142,12 @@ impl HttpProxy {
         }
         self.password = Some(password.into());
         Ok(())
+    }
+
+    /// Lets these names, addresses and ranges be reached directly too. An invalid entry is left out, as programs would ignore it.
+    pub fn exempt(&mut self, entries: impl IntoIterator<Item = impl AsRef<str>>) {
+        let valid = entries.into_iter().filter_map(|entry| parse_direct(entry.as_ref().trim()).ok());
+        valid.for_each(|entry| self.add_direct(&entry));
     }
 
     /// Adds an entry, unless the earlier ones cover it.

@@ -32,7 +32,7 @@ impl Consequences {
         let mut this = Self::default();
         this.step(host, Action::SetHttpProxy, Kind::File, &changes.http_proxy);
         if changes.http_proxy.iter().any(|file| file.name == STORED && file.from.is_none()) {
-            let message = "will be used for all servers that have a host name, also your own registries, mirrors and S3 servers";
+            let message = "will be used for all servers that have a host name, also your own registries, mirrors and S3 servers, and those that receive alerts";
             this.note(
                 Some(host),
                 "httpProxy",

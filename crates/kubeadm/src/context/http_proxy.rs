@@ -32,25 +32,42 @@ pub fn stored(host: &dyn Observe) -> Result<Option<HttpProxy>, HostError> {
     Ok(HttpProxy::from_variables(&of_file(host, Path::new(STORED))?))
 }
 
-/// The variables of a program that reaches the internet: the `given` ones, with the stored proxy unless they have `HTTPS_PROXY`.
+/// The variables of a program that reaches the internet: the `given` ones, with the stored proxy unless they have `HTTPS_PROXY`. The
+/// exemptions of both apply.
 pub fn with_stored(host: &dyn Observe, given: &[(String, String)]) -> Result<ProxyVariables, HostError> {
     let is_decided = given.iter().any(|(name, _)| name.eq_ignore_ascii_case("HTTPS_PROXY"));
-    let Some(proxy) = (if is_decided { None } else { stored(host)? }) else { return Ok(given.to_vec()) };
+    let Some(mut proxy) = (if is_decided { None } else { stored(host)? }) else { return Ok(given.to_vec()) };
+    let exemptions = given.iter().filter(|(name, _)| name.eq_ignore_ascii_case("NO_PROXY"));
+    proxy.exempt(exemptions.flat_map(|(_, list)| list.split(',')));
     Ok(given.iter().filter(|(name, _)| !is_proxy_variable(name)).cloned().chain(proxy.variables()).collect())
 }
 
-/// Whether the stored proxy takes the place of these variables of a shell. Only another proxy than the stored one and that of all
-/// logins is a choice of the user.
-pub fn supersedes(host: &dyn Observe, given: &[(String, String)]) -> Result<bool, HostError> {
-    let is_proxy = |name: &str| ["HTTPS_PROXY", "HTTP_PROXY"].iter().any(|it| name.eq_ignore_ascii_case(it));
-    let proxies: Vec<_> = given.iter().filter(|(name, _)| is_proxy(name)).collect();
-    let Some(stored) = (if proxies.is_empty() { None } else { stored(host)? }) else { return Ok(false) };
+/// Removes the proxies from the variables of a shell or a timer, if the stored proxy takes their place. Only another proxy than the
+/// stored one and that of all logins is a choice of the user. The others may have a former password.
+pub fn without_superseded(
+    host: &dyn Observe,
+    mut given: ProxyVariables,
+) -> Result<ProxyVariables, HostError> {
+    let is_proxy = |(name, _): &(String, String)| {
+        ["HTTPS_PROXY", "HTTP_PROXY"].iter().any(|it| name.eq_ignore_ascii_case(it))
+    };
+    let Some(stored) = (if given.iter().any(is_proxy) { stored(host)? } else { None }) else {
+        return Ok(given);
+    };
     let of_logins = of_file(host, Path::new(LOGIN_VARIABLES))?;
     let names_stored = |url: &String| {
         HttpProxy::from_variables(&[("HTTPS_PROXY".into(), url.clone())])
             .is_some_and(|it| it.address() == stored.address())
     };
-    Ok(proxies.into_iter().all(|variable| of_logins.contains(variable) || names_stored(&variable.1)))
+    if given
+        .iter()
+        .filter(|it| is_proxy(it))
+        .all(|variable| of_logins.contains(variable) || names_stored(&variable.1))
+    {
+        // `ftp_proxy` and `all_proxy` usually have the same password.
+        given.retain(|(name, _)| !is_proxy_variable(name) || name.eq_ignore_ascii_case("NO_PROXY"));
+    }
+    Ok(given)
 }
 
 /// Whether variables name a proxy of any kind for https.
@@ -205,7 +222,12 @@ mod tests {
         let mut host = FakeHost::ready();
         host.file(LOGIN_VARIABLES, "export https_proxy='http://former:1'\n");
         let check = |host: &FakeHost, name: &str, value: &str, expected: bool| {
-            assert_eq!(supersedes(host, &[(name.into(), value.into())]).unwrap(), expected, "{name}={value}");
+            let given = vec![("no_proxy".into(), "a".into()), (name.into(), value.into())];
+            assert_eq!(
+                without_superseded(host, given).unwrap().len(),
+                if expected { 1 } else { 2 },
+                "{name}={value}"
+            );
         };
         check(&host, "https_proxy", "http://former:1", false);
         host.file(STORED, "HTTPS_PROXY=\"http://ann:new@stored:1\"\n");
@@ -228,5 +250,7 @@ mod tests {
         check(&[("HOME", "/root"), ("NO_PROXY", "a")], Some("http://stored:1"));
         check(&[("https_proxy", "http://shell:2")], Some("http://shell:2"));
         check(&[("HTTPS_PROXY", "")], None);
+        let merged = with_stored(&host, &[("no_proxy".into(), "alerts.example, 10.*".into())]).unwrap();
+        assert_eq!(HttpProxy::from_variables(&merged).unwrap().direct(), ["alerts.example"]);
     }
 }

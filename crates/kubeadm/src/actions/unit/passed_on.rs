@@ -8,12 +8,12 @@ use host::{HostError, Observe};
 use super::timer::{Timer, environment_file};
 use super::{Variables, proof};
 use crate::Context;
-use crate::context::http_proxy::{of_process, with_stored};
+use crate::context::http_proxy::{of_process, with_stored, without_superseded};
 use crate::observed::service::{Service, is_self};
 
 /// The variables for the programs of an installed timer. In its service, or in that of one of its `relatives`, they are those that
-/// systemd has given this process. Elsewhere they are those that the unit and its drop-ins name. Without a proxy among
-/// them, the stored proxy of the host applies.
+/// systemd has given this process. Elsewhere they are those that the unit and its drop-ins name. The stored proxy of the
+/// host applies, unless they name another one.
 pub fn passed_on(
     context: Context<'_>,
     timer: &str,
@@ -23,12 +23,12 @@ pub fn passed_on(
     let mut units =
         [&timer].into_iter().chain(relatives).flat_map(|name| [(*name).to_owned(), proof::name_of(name)]);
     if units.any(|name| is_self(host, &format!("{name}.service"))) {
-        return with_stored(host, &wanted(of_process(host, Path::new("/proc/self"))?));
+        return with_proxy_of_host(host, wanted(of_process(host, Path::new("/proc/self"))?));
     }
     // The units of earlier releases store no proxies, so those of the shell have to do.
     let has_stored = host.info(&environment_file(timer))?.is_some();
     let of_shell = context.environment.proxies.iter().filter(|_| !has_stored).cloned();
-    with_stored(host, &Variables::from_iter(of_shell).updated(&of_unit(host, timer)).into_pairs())
+    with_proxy_of_host(host, Variables::from_iter(of_shell).updated(&of_unit(host, timer)).into_pairs())
 }
 
 impl Timer {
@@ -36,11 +36,18 @@ impl Timer {
     pub fn passed_on(&self, context: Context<'_>) -> Result<Vec<(String, String)>, HostError> {
         let installed = Variables::from_iter(of_unit(context.host, self.name));
         let stored = self.variables(context)?.into_pairs();
-        with_stored(
+        with_proxy_of_host(
             context.host,
-            &installed.updated(&context.environment.proxies).updated(&stored).into_pairs(),
+            installed.updated(&context.environment.proxies).updated(&stored).into_pairs(),
         )
     }
+}
+
+fn with_proxy_of_host(
+    host: &dyn Observe,
+    own: Vec<(String, String)>,
+) -> Result<Vec<(String, String)>, HostError> {
+    with_stored(host, &without_superseded(host, own)?)
 }
 
 fn of_unit(host: &dyn Observe, timer: &str) -> Vec<(String, String)> {

@@ -10,22 +10,29 @@ use crate::commands::{Command, Failure};
 /// The way of this machine's downloads.
 pub(super) struct DownloadRoute {
     environment: Environment,
-    /// Why the proxy of the file is not used.
-    obstacle: Option<String>,
+    /// The trouble that the proxy of the file has, and what follows from it.
+    explanation: Option<String>,
 }
 
 impl DownloadRoute {
     /// Chooses the proxy of the file, unless this machine has its own, or cannot use that of the file.
     pub fn choose(context: Context<'_>, proxy: Option<&HttpProxy>) -> Self {
-        let mut route = Self { environment: context.environment.clone(), obstacle: None };
+        let mut route = Self { environment: context.environment.clone(), explanation: None };
         let has_own =
             route.environment.proxies.iter().any(|(name, _)| name.eq_ignore_ascii_case("HTTPS_PROXY"));
         if let Some(proxy) = proxy.filter(|_| !has_own) {
-            match require_working(context.host, proxy) {
-                Ok(_) => route.environment.proxies = proxy.variables(),
+            route.explanation = match require_working(context.host, proxy) {
+                Ok(doubt) => {
+                    route.environment.proxies = proxy.variables();
+                    doubt.map(|doubt| {
+                        format!("{doubt}. To download without the proxy of the file, set HTTPS_PROXY=''")
+                    })
+                }
                 // The download may be in the cache, or need no proxy.
-                Err(error) => route.obstacle = Some(error.to_string()),
-            }
+                Err(error) => Some(format!(
+                    "{error}. So this machine has tried without it; check httpProxy in the file"
+                )),
+            };
         }
         route
     }
@@ -35,12 +42,10 @@ impl DownloadRoute {
         Context { environment: &self.environment, ..context }
     }
 
-    /// Says why the proxy was not used, after a download has failed.
+    /// Names any trouble of the proxy, after a download has failed.
     pub fn explain_failure(&self, context: Context<'_>) {
-        if let Some(obstacle) = &self.obstacle {
-            context.tell(Event::warning(format!(
-                "{obstacle}. So this machine has tried without it; check httpProxy in the file"
-            )));
+        if let Some(explanation) = &self.explanation {
+            context.tell(Event::warning(explanation.clone()));
         }
     }
 }

@@ -32,7 +32,10 @@ pub enum PatchError {
     NoSolution(#[source] HostError),
     #[error("{unit} ran replaced code, and its restart has failed")]
     NotRestarted { unit: String, source: HostError },
-    #[error("{unit} ran replaced code, and has failed after its restart")]
+    #[error(
+        "{unit} ran replaced code, and has failed after its restart; start it, or to do without it, run `systemctl stop` and then \
+         `systemctl reset-failed` for it"
+    )]
     NotRunning { unit: String },
     #[error("the host was told to reboot, and has the same boot ID as before")]
     NotRebooted,

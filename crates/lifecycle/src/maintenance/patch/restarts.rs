@@ -44,7 +44,7 @@ const DISRUPTIVE_UNITS: [&str; 8] = [
     // These drop the routes and rules of the Pod network, whose Pods a drain does not replace.
     "systemd-networkd firewalld openvswitch ovs-vswitchd ovsdb-server",
     // Servers of storage and their fencing. A drain does not move their clients, which run on other nodes.
-    "ceph gluster tgt iscsid nfs- rpc- drbd corosync pacemaker sbd",
+    "ceph rbd-target- tcmu-runner gluster tgt iscsid nfs rpc- smbd drbd corosync pacemaker sbd dlm lvmlockd sanlock",
     // Tunnels and single SSH connections, through which this run may have come.
     "tailscaled netbird zerotier cloudflared ssh@ sshd@",
 ];
