@@ -73,6 +73,7 @@ pub const COUNTERPARTS: &[(&str, &str, Counterpart)] = &[
     (ANY, "registries", Value("registries")),
     (ANY, "http-proxy", Value("httpProxy.url")),
     (ANY, "http-proxy-password-file", Value("httpProxy.passwordFile")),
+    (ANY, "no-proxy", List("httpProxy.noProxy")),
     (ANY, "hardened", Switch("hardened")),
     ("init", "network", Value("network")),
     (ANY, "node-name", Value("hosts[].name")),
