@@ -1,5 +1,11 @@
 # Functions for clusters on moto, an imitation of AWS. The prelude reads them. No test machine has a route to the outside.
 
+# start_moto PORT ACCOUNT
+start_moto() {
+    systemd-run --unit "moto-$1" --setenv AWS_EC2_METADATA_DISABLED=true --setenv "MOTO_ACCOUNT_ID=$2" \
+        /srv/cloud/tools/bin/python -m moto.server --host 127.0.0.1 --port "$1"
+    until (: <"/dev/tcp/127.0.0.1/$1") 2>/dev/null; do systemctl is-active --quiet "moto-$1"; sleep 1; done
+}
 # start_aws MACHINE...: starts moto on loopback, and pairs its instances with these machines. The file `paired` says what happens.
 start_aws() {
     dpkg -i /srv/cloud/*.deb >/dev/null; ln -s /srv/cloud/tools/bin/tofu /usr/bin
@@ -7,8 +13,7 @@ start_aws() {
     printf '%s\n' 'provider_installation {' 'filesystem_mirror { path = "/root/mirror" }' '}' >tofurc
     cp bundle aws.bundle; repack aws.bundle "$NEWEST"
     ip address add 172.20.255.254/16 dev eth0
-    systemd-run --unit moto --setenv AWS_EC2_METADATA_DISABLED=true /srv/cloud/tools/bin/python -m moto.server --host 127.0.0.1 --port 5000
-    until ./ec2 image >ami 2>/dev/null; do systemctl is-active --quiet moto; sleep 1; done
+    start_moto 5000 123456789012; ./ec2 image >ami
     systemd-run --unit pairing --setenv AWS_EC2_METADATA_DISABLED=true --property StandardOutput=append:/root/paired /root/ec2 pair "$@"
 }
 # controller_config: with these lines of cloud.conf, the controller does not look for its own instance.
