@@ -10,7 +10,10 @@ use crate::commands::together::{ClaimOutcome, Scenario, ScenarioVerdict};
 use crate::error::Error;
 use crate::requirements::Requirements;
 
-/// The counts of claims and requirements, and the names of all scenarios and campaigns by their verdicts.
+const PASSED: &str = "passed";
+const PASSED_WITH_EARLIER_SETUP: &str = "passed with an earlier setup";
+
+/// The counts of claims and requirements, and the scenarios and campaigns by their verdicts.
 pub fn render() -> Result<String, Error> {
     let (mut rows, mut outcomes) = (BTreeMap::<_, [Vec<String>; 2]>::new(), Vec::new());
     for scenario in Scenario::all()? {
@@ -28,13 +31,26 @@ pub fn render() -> Result<String, Error> {
     );
     text.push_str("| latest verdict | scenarios | campaigns |\n|---|---|---|\n");
     for (verdict, [scenarios, campaigns]) in rows {
-        let _ = writeln!(text, "| {verdict} | {} | {} |", scenarios.join(", "), campaigns.join(", "));
+        let _ = writeln!(
+            text,
+            "| {verdict} | {} | {} |",
+            names_or_count(verdict, &scenarios),
+            campaigns.join(", ")
+        );
     }
     text.push_str("\n| [requirements](../tests/requirements.toml) | |\n|---|---|\n");
     for (state, count) in Requirements::load()?.counts()? {
         let _ = writeln!(text, "| {state} | {count} |");
     }
     Ok(text)
+}
+
+/// Scenarios that have passed are only counted, so that the others stand out.
+fn names_or_count(verdict: &str, scenarios: &[String]) -> String {
+    match verdict {
+        PASSED | PASSED_WITH_EARLIER_SETUP => scenarios.len().to_string(),
+        _ => scenarios.join(", "),
+    }
 }
 
 /// A scenario's verdict in a few words.
@@ -45,8 +61,8 @@ pub fn of_scenario(scenario: &Scenario) -> Result<&'static str, Error> {
         [0, ..] => "no recorded run",
         [.., not_run] if not_run > 0 => "ran only in part",
         _ if verdict.claims.iter().any(|it| it.resumed) => "passed, but was resumed",
-        _ if !verdict.has_setup_of(scenario) => "passed with an earlier setup",
-        _ => "passed",
+        _ if !verdict.has_setup_of(scenario) => PASSED_WITH_EARLIER_SETUP,
+        _ => PASSED,
     })
 }
 
@@ -56,7 +72,7 @@ pub fn of_parts(parts: &[Part], is_whole: bool) -> &'static str {
         [] => "no recorded run",
         _ if parts.iter().any(|it| !it.passed) => "**failed**",
         _ if !parts.iter().all(Part::has_passed) => "**missed a target**",
-        _ if is_whole => "passed",
+        _ if is_whole => PASSED,
         _ => "ran only in part",
     }
 }
