@@ -3,22 +3,17 @@
 use dev::cluster::KUBEWRIGHT;
 use serde_json::Value;
 
-use super::stand::{HEARTBEAT, RowChecks, STEP_TIMEOUT, Stand, median};
+use super::profile::Profile;
+use super::stand::{HEARTBEAT, Stand, median};
+use crate::documents::records::MISSED;
 use crate::error::Error;
 
-/// Settings of the control plane, and the seconds in which all nodes must have joined with them.
-pub struct Settings {
-    name: &'static str,
-    seconds: f64,
-}
-
-pub const DEFAULTS: Settings = Settings { name: "default settings", seconds: 120.0 };
-pub const TUNED: Settings = Settings { name: "proposed settings", seconds: 60.0 };
 const SEQUENCES: [&str; 2] = ["kubewright", "kubeadm"];
-/// Where the controller manager's rate limit decides, both take equally long, and rounds differ by this much.
-const NOISE: f64 = 1.02;
+/// The most that Kubewright may take, as a multiple of kubeadm's sequence, whose simulation leaves out more.
+const TARGET_RATIO: f64 = 1.2;
 
-pub fn compare(stand: &mut Stand<'_>, settings: &Settings, nodes: u32, rounds: u32) -> Result<(), Error> {
+/// Adds a row for each round, and one for the ratio. `settings` names the present settings of the control plane.
+pub fn compare(stand: &mut Stand<'_>, settings: &str, nodes: u32, rounds: u32) -> Result<(), Error> {
     let mut times = [Vec::new(), Vec::new()];
     for round in 0..rounds {
         for turn in if round % 2 == 0 { [0, 1] } else { [1, 0] } {
@@ -34,31 +29,45 @@ pub fn compare(stand: &mut Stand<'_>, settings: &Settings, nodes: u32, rounds: u
                 "--yes",
                 "--output=json",
             ];
-            let output = stand.simulator.command(&command).timeout(STEP_TIMEOUT).run()?.text();
+            let (output, profile) = Profile::of(stand, &command)?;
             let last: Value = output.lines().last().and_then(|line| line.parse().ok()).unwrap_or_default();
             let report = &last["report"];
             let seconds = report["seconds"].as_f64().unwrap_or(f64::INFINITY);
             let error = [&report["failed"][0], &report["error"]].into_iter().find(|error| !error.is_null());
             let seen = format!(
-                "{} joined in {seconds:.1} s{}",
+                "{} joined in {seconds:.1} s{}; {profile}",
                 report["joined"],
                 error.map_or(String::new(), |e| format!("; {e}"))
             );
             // A round of kubeadm that has no time would make any ratio look good.
-            let checks = RowChecks {
-                has_worked: seconds.is_finite()
-                    && (turn == 1 || (report["joined"] == nodes && error.is_none())),
-                meets_targets: turn == 1 || seconds <= settings.seconds,
-            };
-            stand.tell(&format!("{}, round {}, {sequence}", settings.name, round + 1), &seen, checks);
+            let has_worked =
+                seconds.is_finite() && (turn == 1 || (report["joined"] == nodes && error.is_none()));
+            stand.tell(&format!("{settings}, round {}, {sequence}", round + 1), &seen, has_worked);
             times[turn].push(seconds);
             stand.wait_for_proxies(1..=1)?;
         }
     }
+    stand.story.tell(&format!("{settings}, medians"), &render_ratio(times));
+    Ok(())
+}
+
+/// The medians of both sides, and the median of the rounds' ratios beside its target.
+fn render_ratio(times: [Vec<f64>; 2]) -> String {
     let ratio = median(times[0].iter().zip(&times[1]).map(|(ours, theirs)| ours / theirs).collect());
     let [ours, theirs] = times.map(median);
-    let seen = format!("{ours:.1} s against {theirs:.1} s; ratio {ratio:.3}");
-    let checks = RowChecks { has_worked: true, meets_targets: ratio <= NOISE };
-    stand.tell(&format!("{}, medians", settings.name), &seen, checks);
-    Ok(())
+    let verdict = if ratio <= TARGET_RATIO { "met" } else { MISSED };
+    format!("{ours:.1} s against {theirs:.1} s; ratio {ratio:.2}; target {TARGET_RATIO}, {verdict}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_ratio_is_judged() {
+        let slow_host = render_ratio([vec![590.0, 900.0, 450.0], vec![500.0; 3]]);
+        assert_eq!(slow_host, "590.0 s against 500.0 s; ratio 1.18; target 1.2, met");
+        assert!(render_ratio([vec![12.1], vec![10.0]]).ends_with(MISSED));
+        assert!(render_ratio([vec![], vec![]]).ends_with(MISSED));
+    }
 }

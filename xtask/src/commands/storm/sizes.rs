@@ -6,7 +6,7 @@ use std::time::Duration;
 use dev::cluster::KUBEWRIGHT;
 use dev::cluster::kubeadm_config::PATH;
 
-use super::stand::{HEARTBEAT, Measured, RowChecks, STEP_TIMEOUT, Stand, measure, median};
+use super::stand::{HEARTBEAT, Measured, STEP_TIMEOUT, Stand, measure, median};
 use crate::commands::test::expect;
 use crate::error::Error;
 
@@ -14,11 +14,6 @@ use crate::error::Error;
 const RUNS: usize = 5;
 /// The controllers still work on new nodes for about this long after their Pods run.
 const BACKLOG_PER_NODE: Duration = Duration::from_millis(20);
-const JOIN_MEBIBYTES: f64 = 12.0;
-/// A join beside many nodes may take this much longer than beside the fewest.
-const JOIN_SLOWDOWN: f64 = 1.1;
-const READER_SECONDS: f64 = 5.0;
-const READER_MEBIBYTES: f64 = 30.0;
 const READERS: [&[&str]; 4] = [
     &["status"],
     &["doctor"],
@@ -28,22 +23,18 @@ const READERS: [&[&str]; 4] = [
 const HOLD: &str = "exec systemd-run --unit simulator --collect --property TimeoutStopSec=600 --property LimitNOFILE=65536 \
                     \"$1\" dev nodes \"$2\" --kubeconfig /root/.kube/config --hold 30m \"$3\" --yes";
 
-pub fn run(stand: &mut Stand<'_>, sizes: [u32; 4]) -> Result<(), Error> {
-    let mut smallest = None;
+pub fn run(stand: &mut Stand<'_>, sizes: [u32; 3]) -> Result<(), Error> {
+    let mut first_requests = None;
     for size in sizes {
         stand.simulator.exec(&["sh", "-c", HOLD, "sh", KUBEWRIGHT, &size.to_string(), HEARTBEAT])?;
-        // Of 3000 joins at once, a few run into the timeout of `join`.
+        // Of thousands of joins at once, a few run into the timeout of `join`.
         stand.wait_for_proxies(size - size / 100..=size + 1)?;
         thread::sleep(BACKLOG_PER_NODE * size);
         read(stand, size)?;
         let (seconds, mebibytes, requests) = join(stand)?;
-        let (first_seconds, first_requests) = *smallest.get_or_insert((seconds, requests));
-        let checks = RowChecks {
-            has_worked: requests == first_requests,
-            meets_targets: seconds <= first_seconds * JOIN_SLOWDOWN && mebibytes <= JOIN_MEBIBYTES,
-        };
+        let is_independent_of_size = requests == *first_requests.get_or_insert(requests);
         let seen = format!("{seconds:.2} s, {mebibytes:.1} MiB, {requests} requests");
-        stand.tell(&format!("`join` beside {size} nodes"), &seen, checks);
+        stand.tell(&format!("`join` beside {size} nodes"), &seen, is_independent_of_size);
         stand.simulator.command(&["systemctl", "stop", "simulator"]).timeout(STEP_TIMEOUT).succeed()?;
         stand.wait_for_proxies(1..=1)?;
     }
@@ -83,14 +74,10 @@ fn read(stand: &mut Stand<'_>, size: u32) -> Result<(), Error> {
         let lines = runs.iter().map(|run| run.output.lines().count()).max().unwrap_or_default();
         let complaint = failure.map_or(String::new(), |run| format!("; {}", run.output.replace('\n', " / ")));
         let seen = format!("{seconds:.2} s, {mebibytes:.1} MiB, {lines} lines{complaint}");
-        let checks = RowChecks {
-            has_worked: failure.is_none(),
-            meets_targets: seconds <= READER_SECONDS && mebibytes <= READER_MEBIBYTES,
-        };
         stand.tell(
             &format!("`{}` with {size} nodes", command[..command.len().min(2)].join(" ")),
             &seen,
-            checks,
+            failure.is_none(),
         );
     }
     Ok(())

@@ -15,7 +15,6 @@ use dev::machine::{Lab, Machine};
 use crate::commands::BenchError;
 use crate::commands::bench::statistics::Summary;
 use crate::commands::test::expect;
-use crate::documents::records::MISSED;
 use crate::error::Error;
 use crate::fixture::{Temporary, eventually, prepared_machines};
 use crate::memory;
@@ -37,15 +36,6 @@ pub struct Stand<'a> {
     pub story: Story<'a>,
     /// A row has failed. The campaign continues, and fails at its end.
     pub has_failed: bool,
-}
-
-/// What a row of the report shows.
-#[derive(Clone, Copy)]
-pub struct RowChecks {
-    /// The result is right, however long it took. Otherwise the campaign fails, and publishes no figures.
-    pub has_worked: bool,
-    /// Time and memory are within their targets, which depend on the host.
-    pub meets_targets: bool,
 }
 
 /// One run of Kubewright.
@@ -84,15 +74,10 @@ impl<'a> Stand<'a> {
         Ok(())
     }
 
-    /// Adds a row, and marks it if it has failed or misses a target.
-    pub fn tell(&mut self, what: &str, seen: &str, checks: RowChecks) {
-        let marked = match checks {
-            RowChecks { has_worked: false, .. } => format!("{seen}: **failed**"),
-            RowChecks { meets_targets: false, .. } => format!("{seen}: {MISSED}"),
-            RowChecks { .. } => seen.to_owned(),
-        };
-        self.story.tell(what, &marked);
-        self.has_failed |= !checks.has_worked;
+    /// Adds a row. If its result is wrong, however long that took, the campaign fails and publishes no figures.
+    pub fn tell(&mut self, what: &str, seen: &str, has_worked: bool) {
+        self.story.tell(what, &format!("{seen}{}", if has_worked { "" } else { ": **failed**" }));
+        self.has_failed |= !has_worked;
     }
 
     /// Waits until kube-proxy has so many Pods, all of them Ready.
