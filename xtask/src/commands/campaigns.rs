@@ -52,9 +52,9 @@ pub const CAMPAIGNS: &[Command] = &[
         .takes("[rotation | aborts | kills]...")
         .example("kills --control-planes 1"),
     Command::campaign("storm", storm::FLAGS, storm::run)
-        .about("1000 simulated nodes join at once, beside kubeadm's sequence; `join`, `status` and others with up to 3000 nodes")
+        .about("1000 simulated nodes join at once, beside kubeadm's sequence; `join`, `status` and others with that many nodes")
         .results("Large clusters")
-        .time("50 min")
+        .time("40 min")
         .takes("[defaults | tuned | sizes]...")
         .example("tuned --nodes 300 --rounds 1"),
     Command::campaign("kill", kill_campaign::FLAGS, kill_campaign::run)
@@ -125,8 +125,8 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("offline", offline::FLAGS, offline::run)
         .about("plain Debian becomes a node from a bundle without a network, and is restored"),
     Command::campaign("installation", installation::FLAGS, installation::run)
-        .about("packages make plain Debian and a machine with `rpm` a cluster, and are removed")
-        .takes("[debian-12 | debian-11 | rpm]...")
+        .about("packages make plain Debian and a machine with `rpm` a cluster, and are removed; so do builds from a git URL and by the README")
+        .takes("[debian-12 | debian-11 | rpm | git | clone]...")
         .example("debian-12"),
     Command::campaign("families", families::FLAGS, families::run)
         .about("machines with apt, with dnf and with a read-only `/usr` become nodes, and are restored")

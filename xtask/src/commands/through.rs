@@ -9,7 +9,7 @@ use crate::arguments::ask_for_help;
 use crate::command::{Command, Outcome};
 use crate::error::Error;
 
-const FIRST_RUN: &str = "compiling the program, which takes about 4 minutes on two processors the first time. The first cluster \
+const FIRST_RUN: &str = "compiling the program, which takes several minutes the first time. The first cluster \
     downloads Kubernetes, or compiles it in about 20 more minutes if it cannot";
 const BUILT: &str = "target/debug/kubewright";
 

@@ -24,7 +24,7 @@ pub struct Record {
 #[serde(deny_unknown_fields)]
 pub struct Part {
     pub arguments: String,
-    /// Whether only `--short` runs it.
+    /// Whether only `--short` or `--release` runs it.
     pub sample: bool,
     /// What the tested build reports. Without `sha256`, it is the commit of the checkout.
     pub commit: String,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{self, ExitCode};
 use std::time::Instant;
 
-use self::plan::Plan;
+use self::plan::{Plan, Selection};
 use super::build::{self, BuildIdentity};
 use super::campaigns::CAMPAIGNS;
 use super::{BUILD, answer, expect};
@@ -22,6 +22,11 @@ use crate::progress::Progress;
 /// How many lines are kept of a campaign that writes no report.
 const LAST_LINES: usize = 30;
 const SHORT: Flag = Flag { name: "--short", value: None, help: "take the fixed sample of each campaign" };
+const RELEASE: Flag = Flag {
+    name: "--release",
+    value: None,
+    help: "take the parts that check a release, which need at most 150 minutes",
+};
 const LIST: Flag = Flag { name: "--list", value: None, help: "only print the parts that are due" };
 const PART: Flag =
     Flag { name: "--part", value: Some("TEXT"), help: "only the parts whose arguments begin with this" };
@@ -30,12 +35,19 @@ const PROGRAM: Flag =
 const FAILPOINTS: Flag =
     Flag { name: "--failpoints", help: "test this build wherever failpoints are needed", ..BUILD };
 
-pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST, PART, PROGRAM, FAILPOINTS], run)
-    .about("runs what has not passed with the present sources, and records it in tests/results")
-    .takes("[CAMPAIGN]...")
-    .example("--short");
+pub const COMMAND: Command =
+    Command::campaign("all", &[SHORT, RELEASE, LIST, PART, PROGRAM, FAILPOINTS], run)
+        .about("runs what has not passed with the present sources, and records it in tests/results")
+        .takes("[CAMPAIGN]...")
+        .example("--short");
 
 fn run(arguments: Arguments) -> Result<ExitCode, Error> {
+    let selection = match [SHORT, RELEASE].map(|flag| arguments.has(flag.name)) {
+        [false, false] => Selection::Whole,
+        [true, false] => Selection::Short,
+        [false, true] => Selection::Release,
+        [true, true] => return Err(Error::UnexpectedWord { word: SHORT.name.into() }),
+    };
     let (mut plans, progress, mut failed) = (Plan::read()?, Progress::begin(), Vec::new());
     let given = |flag: &Flag, has_failpoints| {
         arguments.text(flag.name).map(|path| copy_aside(Path::new(path), has_failpoints)).transpose()
@@ -55,7 +67,7 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 && git(&["diff", "--quiet", &part.harness], &sources).is_ok()
         };
         let is_chosen = |part: &String| part.starts_with(arguments.text(PART.name).unwrap_or_default());
-        for part in due(&plan, arguments.has(SHORT.name), &record, is_current).into_iter().filter(is_chosen) {
+        for part in due(&plan, selection, &record, is_current).into_iter().filter(is_chosen) {
             let line = format!("{} {part}", campaign.name);
             progress.tell(&line);
             if arguments.has(LIST.name) {
@@ -72,23 +84,28 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             // A part that hangs and is interrupted must not keep its earlier verdict.
             update(campaign, |record| record.parts.retain(|it| it.arguments != part))?;
             let part = Part {
-                sample: !plan.parts(false).contains(&part),
+                sample: !plan.parts(Selection::Whole).contains(&part),
                 ..run_part(&xtask, campaign, part, program.as_deref())?
             };
-            if arguments.has(SHORT.name) && part.seconds > plan.minutes * 60 {
+            if plan.minutes(selection, &part.arguments).is_some_and(|minutes| part.seconds > minutes * 60) {
                 progress.tell(&format!("{line}: took longer than its minutes in tests/campaigns.toml"));
             }
             update(campaign, |record| add(record, part, &plan))?;
         }
-        // A part that has missed a target is not repeated, but fails every run.
-        let parts = Record::of(campaign.name)?
-            .parts
-            .into_iter()
-            .filter(|it| !it.has_passed() && !arguments.has(LIST.name));
-        failed.extend(parts.map(|it| format!("{} {}", campaign.name, it.arguments)));
+        if !arguments.has(LIST.name) {
+            let parts = failures(&plan, selection, Record::of(campaign.name)?);
+            failed.extend(parts.iter().map(|part| format!("{} {part}", campaign.name)));
+        }
     }
     failed.iter().for_each(|line| println!("failed: {line}"));
     Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// The recorded parts that fail a run. One that has missed a target is not repeated, but is among them. The check of a release answers
+/// only for its own parts.
+fn failures(plan: &Plan, selection: Selection, record: Record) -> Vec<String> {
+    let counts = |part: &String| selection != Selection::Release || plan.parts(selection).contains(part);
+    record.parts.into_iter().filter(|it| !it.has_passed()).map(|it| it.arguments).filter(counts).collect()
 }
 
 fn require_committed(sources: &[String]) -> Result<(), Error> {
@@ -141,12 +158,13 @@ fn copy_aside(program: &Path, needs_failpoints: bool) -> Result<PathBuf, Error> 
 pub fn has_passed_whole(campaign: &str) -> Result<bool, Error> {
     let plan = Plan::read()?.remove(campaign).unwrap_or_default();
     let record = Record::of(campaign)?;
-    Ok(record.parts.iter().all(Part::has_passed) && due(&plan, false, &record, |_| true).is_empty())
+    Ok(record.parts.iter().all(Part::has_passed)
+        && due(&plan, Selection::Whole, &record, |_| true).is_empty())
 }
 
 /// Whether the latest run of one part of a campaign has passed. `None` unless exactly one part has this beginning.
 pub fn has_part_passed(campaign: &str, beginning: &str) -> Result<Option<bool>, Error> {
-    let mut parts = Plan::read()?.remove(campaign).unwrap_or_default().parts(false);
+    let mut parts = Plan::read()?.remove(campaign).unwrap_or_default().parts(Selection::Whole);
     parts.retain(|part| part.starts_with(beginning));
     let [part] = &parts[..] else { return Ok(None) };
     Ok(Some(Record::of(campaign)?.parts.iter().any(|it| it.arguments == *part && it.has_passed())))
@@ -154,20 +172,25 @@ pub fn has_part_passed(campaign: &str, beginning: &str) -> Result<Option<bool>, 
 
 /// Records how a part has ended. A campaign that has passed whole replaces its earlier samples.
 fn add(record: &mut Record, part: Part, plan: &Plan) {
-    let (planned, is_sample) = ([plan.parts(false), plan.parts(true)].concat(), part.sample);
+    let (planned, is_sample) = (plan.planned(), part.sample);
     record.parts.retain(|it| it.arguments != part.arguments && planned.contains(&it.arguments));
     record.parts.push(part);
-    if due(plan, false, record, |_| true).is_empty() {
+    if due(plan, Selection::Whole, record, |_| true).is_empty() {
         record.parts.retain(|it| is_sample || !it.sample);
     }
 }
 
 /// The parts that have not run to their end. A campaign that has passed whole needs no sample.
-fn due(plan: &Plan, is_short: bool, record: &Record, is_current: impl Fn(&Part) -> bool) -> Vec<String> {
+fn due(
+    plan: &Plan,
+    selection: Selection,
+    record: &Record,
+    is_current: impl Fn(&Part) -> bool,
+) -> Vec<String> {
     let has_passed =
         |part: &String| record.parts.iter().any(|it| it.passed && it.arguments == *part && is_current(it));
-    let is_whole = plan.parts(false).iter().all(has_passed);
-    plan.parts(is_short).into_iter().filter(|part| !is_whole && !has_passed(part)).collect()
+    let is_whole = plan.parts(Selection::Whole).iter().all(has_passed);
+    plan.parts(selection).into_iter().filter(|part| !is_whole && !has_passed(part)).collect()
 }
 
 /// Runs a part in a process of its own, which cannot take the others down.
@@ -231,20 +254,36 @@ mod tests {
 
     #[test]
     fn what_has_passed_is_not_due() {
-        let plan = toml::from_str("parts = ['a', 'b']\nshort = ['s']").unwrap();
-        let due = |is_short, ended: &[(&str, bool)]| {
+        let plan = toml::from_str("parts = ['a', 'b']\nshort = ['s']\nrelease = { q = 1, r = 1 }").unwrap();
+        let due = |selection, ended: &[(&str, bool)]| {
             let part = |&(arguments, passed): &(&str, bool)| Part {
                 arguments: arguments.into(),
                 passed,
                 ..Part::default()
             };
             let record = Record { parts: ended.iter().map(part).collect() };
-            assert_eq!(due(&plan, is_short, &record, |_| false), plan.parts(is_short));
-            due(&plan, is_short, &record, |_| true).concat()
+            assert_eq!(due(&plan, selection, &record, |_| false), plan.parts(selection));
+            due(&plan, selection, &record, |_| true).concat()
         };
-        assert_eq!(due(false, &[("a", true), ("b", false), ("s", true)]), "b");
-        assert_eq!(due(true, &[("a", true)]), "s");
-        assert_eq!(due(true, &[("a", true), ("b", true)]), "");
+        assert_eq!(due(Selection::Whole, &[("a", true), ("b", false), ("s", true)]), "b");
+        assert_eq!(due(Selection::Short, &[("a", true)]), "s");
+        assert_eq!(due(Selection::Short, &[("a", true), ("b", true)]), "");
+        assert_eq!(due(Selection::Release, &[("q", true), ("r", false)]), "r");
+        assert!(Plan::default().parts(Selection::Release).is_empty());
+    }
+
+    #[test]
+    fn the_check_of_a_release_keeps_other_verdicts_and_does_not_fail_by_them() {
+        let plan = toml::from_str("parts = ['a']\nrelease = { r = 1 }").unwrap();
+        let failed = |selection| {
+            let mut record = Record::default();
+            for arguments in ["a", "r"] {
+                let part = Part { arguments: arguments.into(), sample: arguments == "r", ..Part::default() };
+                add(&mut record, part, &plan);
+            }
+            failures(&plan, selection, record).concat()
+        };
+        assert_eq!([Selection::Whole, Selection::Release].map(failed), ["ar", "r"]);
     }
 
     #[test]

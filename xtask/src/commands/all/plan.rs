@@ -10,6 +10,20 @@ use crate::error::Error;
 /// The part of the harness that every result depends on.
 const FIXTURE: &str = "xtask/src/fixture";
 
+/// Which parts of a campaign run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Selection {
+    Whole,
+    /// The fixed sample.
+    Short,
+    /// Those that check a release. Most campaigns have none.
+    Release,
+}
+
+impl Selection {
+    pub const ALL: [Self; 3] = [Self::Whole, Self::Short, Self::Release];
+}
+
 /// The row of a campaign. A part is a line of arguments.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
@@ -19,7 +33,9 @@ pub struct Plan {
     /// The fixed sample. By default, all parts.
     short: Option<Vec<String>>,
     /// The share of `--short` that the sample may take on two processors, without compiling.
-    pub minutes: u64,
+    minutes: u64,
+    /// The parts of `--release`, each with the minutes that it may take.
+    release: BTreeMap<String, u64>,
     /// Whether it takes so long that `all` runs it only if it is named.
     pub only_if_named: bool,
     /// Its module in `xtask/src/commands`, unless that has its name.
@@ -37,9 +53,27 @@ impl Plan {
     }
 
     /// The arguments of each part.
-    pub fn parts(&self, is_short: bool) -> Vec<String> {
-        let parts = self.short.as_ref().filter(|_| is_short).or(self.parts.as_ref());
+    pub fn parts(&self, selection: Selection) -> Vec<String> {
+        let parts = match selection {
+            Selection::Whole => self.parts.as_ref(),
+            Selection::Short => self.short.as_ref().or(self.parts.as_ref()),
+            Selection::Release => return self.release.keys().cloned().collect(),
+        };
         parts.cloned().unwrap_or_else(|| vec![String::new()])
+    }
+
+    /// The parts of all selections.
+    pub fn planned(&self) -> Vec<String> {
+        Selection::ALL.map(|selection| self.parts(selection)).concat()
+    }
+
+    /// The minutes that a part may take. A whole campaign has no budget.
+    pub fn minutes(&self, selection: Selection, part: &str) -> Option<u64> {
+        match selection {
+            Selection::Whole => None,
+            Selection::Short => Some(self.minutes),
+            Selection::Release => self.release.get(part).copied(),
+        }
     }
 
     /// Whether a part needs a build with failpoints.
@@ -62,6 +96,7 @@ impl Plan {
 mod tests {
     use super::*;
     use crate::commands::campaigns::CAMPAIGNS;
+    use crate::commands::together::Scenario;
 
     #[test]
     fn every_campaign_takes_its_parts_and_has_its_sources() {
@@ -70,7 +105,7 @@ mod tests {
         for campaign in CAMPAIGNS {
             let plan = plans.remove(campaign.name).unwrap_or_default();
             assert!((1..=30).contains(&plan.minutes), "{}", campaign.name);
-            for part in [plan.parts(false), plan.parts(true)].concat() {
+            for part in plan.planned() {
                 assert!(campaign.accepts(&part), "{} {part}", campaign.name);
             }
             for path in plan.sources(campaign.name) {
@@ -81,9 +116,19 @@ mod tests {
     }
 
     #[test]
+    fn the_check_of_a_release_fits_into_150_minutes_and_needs_one_build() {
+        let plans = Plan::read().unwrap();
+        assert!(plans.values().flat_map(|plan| plan.release.values()).sum::<u64>() <= 150);
+        for part in plans["together"].parts(Selection::Release) {
+            let name = part.strip_suffix(" --due").unwrap();
+            assert!(!Scenario::named(name).unwrap().needs.failpoints, "{name}");
+        }
+    }
+
+    #[test]
     fn each_release_is_a_part_in_campaigns_toml() {
         let releases = dev::components::candidate().into_iter().chain(dev::components::releases());
         let minors: Vec<_> = releases.map(|it| it.split('.').take(2).collect::<Vec<_>>().join(".")).collect();
-        assert_eq!(Plan::read().unwrap()["releases"].parts(false), minors);
+        assert_eq!(Plan::read().unwrap()["releases"].parts(Selection::Whole), minors);
     }
 }

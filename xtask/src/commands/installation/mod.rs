@@ -1,5 +1,7 @@
-//! `cargo xtask campaign installation`: installs the packages on machines that have only a distribution. Two machines become
-//! a cluster with the commands that a user types, and are then restored.
+//! `cargo xtask campaign installation`: installs Kubewright on machines that have only a distribution, from packages or as cargo builds
+//! it. Two machines become a cluster with the commands that a user types, and are then restored.
+
+mod builds;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -22,23 +24,31 @@ const PACKAGES: Flag =
     Flag { name: "--packages", value: Some("DIRECTORY"), help: "try these packages (default: make them)" };
 pub const FLAGS: &[Flag] = &[PACKAGES];
 
-/// A distribution, with its commands for installing and removing packages.
+/// A distribution, with its commands for installing and removing Kubewright.
 struct System {
     name: &'static str,
     debian: Debian,
     /// The script that sets up the machine's initial state.
     base: &'static str,
-    /// The file extension of its packages.
-    format: &'static str,
+    origin: Origin,
     install: &'static str,
     remove: &'static str,
 }
 
-const SYSTEMS: [System; 3] = [
+/// Where the installed files come from.
+#[derive(Clone, Copy)]
+enum Origin {
+    /// The packages with this file extension.
+    Packages(&'static str),
+    /// A function that builds the binary in an empty directory. That takes long, so such a system is tested only if it is named.
+    Build(fn(&Lab, &Path) -> Result<PathBuf, Error>),
+}
+
+const SYSTEMS: [System; 5] = [
     System {
         name: "debian-12",
         debian: Debian::USUAL,
-        format: "deb",
+        origin: Origin::Packages("deb"),
         install: "dpkg --install /root/packages/*.deb",
         remove: "dpkg --purge kubewright-kubeadm kubewright",
         base: "true",
@@ -46,7 +56,7 @@ const SYSTEMS: [System; 3] = [
     System {
         name: "debian-11",
         debian: Debian { suite: "bullseye", ..Debian::USUAL },
-        format: "deb",
+        origin: Origin::Packages("deb"),
         install: "dpkg --install /root/packages/*.deb",
         remove: "dpkg --purge kubewright-kubeadm kubewright",
         base: "true",
@@ -55,11 +65,27 @@ const SYSTEMS: [System; 3] = [
     System {
         name: "rpm",
         debian: Debian { further: &["rpm"], ..Debian::USUAL },
-        format: "rpm",
+        origin: Origin::Packages("rpm"),
         install: "rpm --install --nodeps --force-debian /root/packages/*.rpm",
         remove: "rpm --erase kubewright-kubeadm kubewright",
         // Every distribution with rpm has these.
         base: "mkdir --parents /usr/share/fish /usr/share/licenses /usr/share/man/man1",
+    },
+    System {
+        name: "git",
+        debian: Debian::USUAL,
+        origin: Origin::Build(builds::from_git_url),
+        install: "install /root/packages/kubewright /usr/local/bin",
+        remove: "rm /usr/local/bin/kubewright",
+        base: "true",
+    },
+    System {
+        name: "clone",
+        debian: Debian::USUAL,
+        origin: Origin::Build(builds::by_the_readme),
+        install: "install /root/packages/kubewright /usr/bin",
+        remove: "rm /usr/bin/kubewright",
+        base: "true",
     },
 ];
 
@@ -71,6 +97,8 @@ const LINTERS: &[Package] = &[
 ];
 const BUNDLE: &str = "/root/node.bundle";
 const PREPARE: &str = "kubewright node prepare --bundle /root/node.bundle --pod-range 10.244.0.0/24";
+/// The README's lines that call Kubewright as `kubeadm`.
+const AS_KUBEADM: [&str; 2] = ["ln -s /usr/bin/kubewright kubeadm", "./kubeadm certs check-expiration"];
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl wait --for=condition=Ready node --all --timeout=300s";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -78,22 +106,39 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let systems = arguments.parts(&SYSTEMS, |it| it.name)?;
     let lab = open_lab()?;
     components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
-    components::ensure_packages(LINTERS, &mut &progress)?;
+    let place = lab.dirs().state.join("installed-build");
+    let has_packages = systems.iter().any(|it| matches!(it.origin, Origin::Packages(_)));
+    let packages = if has_packages { checked_packages(&arguments, &progress)? } else { Vec::new() };
+    for system in systems {
+        answer(Command::new("sh").args(["-c", r#"rm -rf "$0" && mkdir -p "$0""#]).arg(&place))?;
+        let (program, files) = match system.origin {
+            Origin::Packages(format) => {
+                (unpack(&packages, &place)?, packages_of(&packages, format).into_iter().cloned().collect())
+            }
+            Origin::Build(_) if arguments.words.is_empty() => continue,
+            Origin::Build(build) => {
+                progress.tell(&format!("{}: building the latest commit from nothing", system.name));
+                build(&lab, &place).map(|program| (program.clone(), vec![program]))?
+            }
+        };
+        let bundle = ensure_bundle(&program, DEFAULT_VERSION, &[])?;
+        Installation { lab: &lab, system, files: &files, bundle: &bundle, progress: &progress }.run()?;
+    }
+    std::fs::remove_dir_all(&place).map_err(|source| Error::File { path: place, source })?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The files that `--packages` names, or else new ones. The linters find no errors in them.
+fn checked_packages(arguments: &Arguments, mut progress: &Progress) -> Result<Vec<PathBuf>, Error> {
+    components::ensure_packages(LINTERS, &mut progress)?;
     let target = Target::of_this_machine().ok_or(Error::NoLibrary { triple: std::env::consts::ARCH })?;
     let files = match arguments.text(PACKAGES.name) {
         Some(directory) => packages::files_in(Path::new(directory))?,
-        None => packages::make(&[target], &[], &progress)?,
+        None => packages::make(&[target], &[], progress)?,
     };
     lint(&files)?;
     progress.tell("lintian and rpmlint find no errors");
-
-    let program = unpack(&files, &lab.dirs().state)?;
-    let bundle = ensure_bundle(&program, DEFAULT_VERSION, &[])?;
-    for system in systems {
-        Installation { lab: &lab, system, files: &files, bundle: &bundle, progress: &progress }.run()?;
-    }
-    std::fs::remove_file(&program).map_err(|source| Error::File { path: program, source })?;
-    Ok(ExitCode::SUCCESS)
+    Ok(files)
 }
 
 /// Extracts the program from the archive, as the guide describes.
@@ -157,10 +202,12 @@ impl Installation<'_> {
             &format!("{join} --ignore-preflight-errors SystemVerification"),
         )?;
         self.step(first, "both nodes are Ready", READY)?;
+        let as_kubeadm = format!("cd /root && {} && rm kubeadm", AS_KUBEADM.join(" && "));
+        self.step(first, "it is called as kubeadm", &as_kubeadm)?;
         for (machine, before) in [first, second].into_iter().zip(&before).rev() {
             self.step(machine, "undo", "kubewright undo --force")?;
             self.step(machine, "node unprepare", "kubewright node unprepare")?;
-            self.step(machine, "the packages are removed", system.remove)?;
+            self.step(machine, "Kubewright is removed", system.remove)?;
             host::same(before, &host::describe(machine)?, "the machine is what it was")?;
         }
         progress.tell(&format!("{}: two machines were a cluster, and are what they were", system.name));
@@ -168,12 +215,12 @@ impl Installation<'_> {
     }
 
     fn install(&self, machine: &Machine) -> Result<(), Error> {
-        for package in packages_of(self.files, self.system.format) {
+        for package in self.files {
             let name = package.file_name().unwrap_or_default().to_string_lossy();
             machine.copy_in(package, &format!("/root/packages/{name}"), 0o644)?;
         }
         machine.copy_in(self.bundle, BUNDLE, 0o600)?;
-        self.step(machine, "the packages are installed", self.system.install).map(drop)
+        self.step(machine, "Kubewright is installed", self.system.install).map(drop)
     }
 
     fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
@@ -191,6 +238,12 @@ pub(super) fn find_join(printed: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_readme_calls_it_as_kubeadm_in_the_same_way() {
+        let readme = crate::documents::read(&in_tree("README.md")).unwrap();
+        assert!(readme.contains(&AS_KUBEADM.join("\n    sudo ")));
+    }
 
     #[test]
     fn the_join_command_is_found_with_its_second_line() {
