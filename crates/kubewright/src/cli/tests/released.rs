@@ -7,15 +7,19 @@ use crate::cli::place::Place;
 use crate::cli::tree::shared::HELP;
 
 /// The global flags, then one line for each command with its flags. `tests/stored/README.md` says how it was made.
-const COMMANDS: [(&str, usize); 3] = [
+const COMMANDS: [(&str, usize); 4] = [
     (include_str!("../../../../../tests/stored/v1/commands.txt"), 188),
     (include_str!("../../../../../tests/stored/v2/commands.txt"), 274),
     (include_str!("../../../../../tests/stored/v3/commands.txt"), 282),
+    (include_str!("../../../../../tests/stored/v4/commands.txt"), 288),
 ];
-/// The commands of 0.3.0 that its help does not show. Units, DaemonSets and Kubewright itself run them.
-const HIDDEN: [&str; 10] = [
+/// The commands and flags of 0.3.0 and 0.4.0 that their help does not show. Units, DaemonSets and Kubewright itself run them.
+const HIDDEN: [&str; 13] = [
+    "alpha selfhosting pivot --force",
+    "node drain w1 --force",
     "cluster agent",
     "cluster patches",
+    "cluster relay 10.0.0.11:6443",
     "conformance inside /srv/tests",
     "dev provider list",
     "doctor notify /usr/bin/true --kubeconfig admin.conf",
@@ -24,6 +28,21 @@ const HIDDEN: [&str; 10] = [
     "upgrade settle -o json",
     "windows start flannel --address 10.0.0.21 --node-name w1 --pod-network-cidr 10.244.0.0/16 --service-cidr 10.96.0.0/12",
     "windows start kube-proxy --address 10.0.0.21 --node-name w1",
+];
+/// The other command lines that 0.4.0 writes into services and timers.
+const OF_UNITS: [&str; 12] = [
+    "alpha selfhosting pivot --force --store-certs-in-secrets --cert-dir /srv/pki",
+    "alpha selfhosting recover",
+    "alpha selfhosting unpivot",
+    "certs kubelet-serving approve",
+    "certs renew due --cert-dir /srv/pki",
+    "endpoint proxy refresh --if-due",
+    "etcd drill --if-due",
+    "etcd snapshot save --directory /srv/b --keep 28 --wait 5m --encrypt --with-pki --key-file /srv/key",
+    "etcd snapshot send --if-due",
+    "node patch --continue",
+    "node runtime upgrade --continue",
+    "upgrade settle",
 ];
 /// The systemd service that the first release writes for scheduled snapshots.
 const SERVICE: &str =
@@ -38,8 +57,8 @@ fn every_released_command_and_flag_is_there() {
 }
 
 #[test]
-fn every_released_hidden_command_is_understood() {
-    for line in HIDDEN {
+fn every_released_hidden_command_and_unit_is_understood() {
+    for line in HIDDEN.into_iter().chain(OF_UNITS) {
         let words: Vec<&str> = line.split(' ').collect();
         let Parsed::Run(invocation) = parse_as(CalledAs::Kubewright, &words) else { panic!("{line}") };
         assert!(invocation.command.len() > 1, "{line}");
