@@ -316,7 +316,7 @@ impl<'a> Move<'a> {
             self.note.relocation.former_addresses().into_iter().find(|former| found.of_host.contains(former));
         if let Some(former) = kept.filter(|_| !self.note.certificates.is_empty()) {
             return Ok(Some(format!(
-                "The certificates keep {former} while the host has it. Remove it from the host, and run the command again at once."
+                "The certificates keep {former} while the host has it. Remove it from the host, and run this command again, in one line with && between them."
             )));
         }
         self.close_dead_connections(&found.of_host);
