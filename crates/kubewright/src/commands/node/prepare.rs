@@ -9,7 +9,7 @@ use host::Code;
 use kubeadm::{Context, Event};
 use lifecycle::machine::prepare::{
     Obstacle, Preparation, PrepareOutcome, PrepareRequest, Prepared, Repository, ServiceRoute, Source,
-    prepare,
+    is_in_use, prepare,
 };
 use serde_json::{Value, json};
 
@@ -57,6 +57,8 @@ fn run_with(command: &Command<'_>, http_proxy: Option<HttpProxySetting>) -> Resu
     let PrepareOutcome { preparation, obstacles } =
         wait(prepare(command.context, &request))?.map_err(|e| Failure::of(&e))?;
     let left = json!(obstacles.iter().map(of_obstacle).collect::<Vec<_>>());
+    // The work is done, so a failed read changes only the advice.
+    let verdict = if is_in_use(command.context.host).unwrap_or(false) { verdict_in_cluster } else { verdict };
     match preparation {
         Preparation::Done(Prepared { version, identity }) => {
             let unique = identity.iter().map(|line| format!("  {line}\n")).collect::<String>();
@@ -110,6 +112,19 @@ fn verdict(software: &str, obstacles: &[Obstacle]) -> String {
         ),
         _ => format!(
             "{software} is installed, but this machine cannot be a node yet. Change this first:\n{lines}"
+        ),
+    }
+}
+
+/// Like [`verdict`], for a machine on which `init` or `join` has run already. Their flags are of no use there.
+fn verdict_in_cluster(software: &str, obstacles: &[Obstacle]) -> String {
+    let left =
+        Vec::from_iter(obstacles.iter().filter(|it| it.flags.is_none() && !it.spares_workers).cloned());
+    match left.as_slice() {
+        [] => format!("This machine is ready for {software}, and already belongs to a cluster.\n"),
+        _ => format!(
+            "This machine already belongs to a cluster, but needs these changes:\n{}",
+            obstacle_lines(&left)
         ),
     }
 }
@@ -199,6 +214,21 @@ fn programs(directory: &str) -> Result<Option<PathBuf>, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_is_not_told_to_become_one() {
+        let obstacle = |flags: Option<&str>| Obstacle {
+            message: "a fault".into(),
+            help: None,
+            flags: flags.map(Into::into),
+            spares_workers: false,
+        };
+        assert_eq!(
+            verdict_in_cluster("Kubernetes", &[obstacle(Some("--cri-socket unix:///a"))]),
+            "This machine is ready for Kubernetes, and already belongs to a cluster.\n"
+        );
+        assert!(verdict_in_cluster("Kubernetes", &[obstacle(None)]).ends_with("these changes:\n  a fault\n"));
+    }
 
     #[test]
     fn only_a_machine_that_can_be_a_node_is_called_ready() {

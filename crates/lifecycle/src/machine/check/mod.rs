@@ -25,7 +25,7 @@ use kubeadm::preflight::runtime::RuntimeAnswers;
 use kubeadm::preflight::{self, Check, Exemptions, IgnoredChecks, View, checks};
 
 pub use fact::{CheckResult, Fact, HostReadiness, Remark};
-pub(crate) use network::ADAPTERS;
+pub(crate) use network::{ADAPTERS, OF_PODS};
 pub(crate) use running_node::RunningNode;
 
 use crate::machine::prepare::sign_of_node;

@@ -21,6 +21,12 @@ const UFW: &str = "/etc/ufw/ufw.conf";
 /// The name of the fact that covers the node's address.
 pub(crate) const ADAPTERS: &str = "network-adapters";
 
+/// The interfaces that Calico and Flannel create. NetworkManager may delete their routes.
+pub(crate) const OF_PODS: [&str; 7] =
+    ["cali*", "tunl*", "vxlan.calico", "vxlan-v6.calico", "wireguard.cali", "wg-v6.cali", "flannel*"];
+/// The other interfaces that have an address of Pods or Services.
+const OF_OTHER_ADD_ONS: [&str; 3] = ["cilium_*", "kube-ipvs0", "nodelocaldns"];
+
 pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     Ok(vec![iptables(look)?, firewalls(look)?, taken_ports(look), adapters(look)?])
 }
@@ -101,12 +107,20 @@ fn adapters(look: &Look<'_>) -> Result<Fact, HostError> {
     for interface in &network.interfaces {
         // Bridges are skipped as internal to this machine.
         let bridge = Path::new("/sys/class/net").join(&interface.name).join("bridge");
-        if interface.up && !interface.loopback && look.host.info(&bridge)?.is_none() {
+        let is_outward = interface.up && !interface.loopback && !is_of_cluster(&interface.name);
+        if is_outward && look.host.info(&bridge)?.is_none() {
             adapters.extend(address(interface).map(|address| (interface.name.as_str(), address)));
         }
     }
     let found = CheckResult::texts(adapters.iter().map(|(name, address)| format!("{name} {address}")));
     Ok(Fact::new(ADAPTERS, found).with(judge_adapters(&network, &adapters, &prepare_command(look.host))))
+}
+
+/// Whether the Pod network or another add-on has created this interface.
+pub(super) fn is_of_cluster(name: &str) -> bool {
+    let mut patterns = OF_PODS.iter().chain(&OF_OTHER_ADD_ONS);
+    patterns
+        .any(|pattern| pattern.strip_suffix('*').map_or(name == *pattern, |start| name.starts_with(start)))
 }
 
 pub(super) fn judge_adapters(

@@ -166,6 +166,16 @@ fn the_adapter_of_the_default_route_is_the_one_that_counts() {
     assert!(help.contains("--apiserver-advertise-address 10.0.0.2"), "{help}");
 }
 
+#[test]
+fn interfaces_of_the_cluster_are_no_adapters() {
+    for name in ["flannel.1", "flannel-v6.1", "tunl0", "vxlan.calico", "cilium_host", "kube-ipvs0"] {
+        assert!(network::is_of_cluster(name), "{name}");
+    }
+    for name in ["eth1", "bond0.12", "wg0", "vxlan0"] {
+        assert!(!network::is_of_cluster(name), "{name}");
+    }
+}
+
 /// Models a machine that gets its routes only from router advertisements.
 #[test]
 fn the_parameters_are_those_that_init_wants_for_its_address() {

@@ -7,6 +7,7 @@ use host::{Host, HostError, KeepTop, Observe, service};
 use serde_json::json;
 
 use super::step::{Content, Step};
+use crate::machine::check::OF_PODS;
 
 /// The CNI configuration that the container runtime reads.
 pub(super) const FILE: &str = "/etc/cni/net.d/10-kubewright.conflist";
@@ -21,9 +22,6 @@ const ANSWERS: &str = "/var/lib/cni/results";
 /// The file that lists the interfaces that NetworkManager must not manage.
 pub(super) const MANAGER_FILE: &str = "/etc/NetworkManager/conf.d/90-kubernetes.conf";
 pub(super) const MANAGER: &str = "NetworkManager";
-/// The interfaces that Calico and Flannel create. NetworkManager may delete their routes.
-const OF_PODS: [&str; 7] =
-    ["cali*", "tunl*", "vxlan.calico", "vxlan-v6.calico", "wireguard.cali", "wg-v6.cali", "flannel*"];
 
 /// Returns the steps that exclude Pod interfaces from NetworkManager, if it is running.
 pub(super) fn without_manager(host: &dyn Observe) -> Result<Vec<Step>, HostError> {
