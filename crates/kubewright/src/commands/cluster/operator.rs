@@ -111,10 +111,7 @@ impl Operator for Terminal<'_> {
 
     fn show(&self, file: &ClusterFile, plan: &Plan, purpose: Purpose) -> Self::Story {
         let story = Story::begin(self.command, file);
-        match purpose {
-            Purpose::Addresses | Purpose::WholeFile => story.planned(file, plan),
-            Purpose::PartOfCommand => story.planned_part(file, plan),
-        }
+        story.planned(file, plan);
         (story, purpose)
     }
 
@@ -132,6 +129,9 @@ impl Operator for Terminal<'_> {
             Purpose::WholeFile => all_is_well(plan),
             Purpose::PartOfCommand => "These steps are done",
         };
+        if plan.steps.is_empty() && matches!(purpose, Purpose::WholeFile) {
+            story.found_nothing(sentence);
+        }
         story.end(done, sentence)
     }
 

@@ -15,7 +15,7 @@ use fleet::run::HostEvent;
 use host::{Diagnostic, Explain};
 use serde_json::{Value, json};
 
-use super::plan::{steps_and_notes, text};
+use super::plan::steps_and_notes;
 use super::{Command, Failure, Output, drains};
 use crate::commands::operation;
 use crate::render::{self, HostLines, JsonReporter, table};
@@ -44,7 +44,7 @@ impl Story {
     /// Reports the plan.
     pub(super) fn planned(&self, file: &ClusterFile, plan: &Plan) {
         match self {
-            Self::Lines { .. } => render::print(&text(file, plan)),
+            Self::Lines { .. } => render::print(&steps_and_notes(file, plan)),
             Self::Events(events) => {
                 for step in &plan.steps {
                     events.on(&step.host, json!({ "event": "planned", "action": step.action }));
@@ -65,11 +65,10 @@ impl Story {
         }
     }
 
-    /// Reports a plan after which the command has more to do.
-    pub(super) fn planned_part(&self, file: &ClusterFile, plan: &Plan) {
-        match self {
-            Self::Lines { .. } => render::print(&steps_and_notes(file, plan)),
-            Self::Events(_) => self.planned(file, plan),
+    /// Reports that a run without steps has found nothing to do. Call it after the last check of that run.
+    pub(super) fn found_nothing(&self, all_is_well: &str) {
+        if let Self::Lines { .. } = self {
+            render::print(&format!("{all_is_well}.\n"));
         }
     }
 
