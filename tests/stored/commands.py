@@ -6,6 +6,9 @@ import re
 import subprocess
 import sys
 
+# At the top, all other headings have commands.
+WITHOUT_COMMANDS = ("Usage", "Flags", "Additional help topics")
+
 
 def sections(path):
     text = subprocess.run([sys.argv[1], *path, "--help"], capture_output=True, text=True, check=True).stdout
@@ -23,7 +26,8 @@ def walk(path, everywhere):
     if path:
         names = help.get("Aliases", path[-1]).strip().replace(", ", "|")
         print(*path[:-1], names, *(flag for flag in flags(help) if flag not in everywhere))
-    for name in re.findall(r"^  ([\w.-]+) ", help.get("Available Commands", ""), re.M):
+    lists = (text for heading, text in help.items() if heading not in WITHOUT_COMMANDS)
+    for name in re.findall(r"^  ([\w.-]+) ", "\n".join(lists) if not path else help.get("Available Commands", ""), re.M):
         walk([*path, name], everywhere)
 
 

@@ -213,7 +213,7 @@ pub fn decide_abort(remains: &Remains, wish: &RestoreWish) -> Result<Vec<Step>, 
             "the host that was to get the data is declared gone, and may have a restored cluster by now"
                 .into();
         let help = format!(
-            "if it boots again, there are two clusters. Make sure that it is destroyed or reinstalled, and then: {} --abort --force",
+            "if it boots again, there are two clusters. Make sure that it is destroyed or reinstalled, and then: {} abort --force",
             wish.command
         );
         return Err(refused(UNFINISHED, reason, help));
@@ -389,7 +389,7 @@ fn check_not_halted(remains: &Remains, wish: &RestoreWish) -> Result<(), FleetEr
         "an interrupted restore has halted the etcd members of {}, and {progress}",
         halted.join(", ")
     );
-    let abort = format!("kubewright cluster restore {} --abort", ShellWord::of(&wish.path));
+    let abort = format!("kubewright cluster restore {} abort", ShellWord::of(&wish.path));
     Err(refused(
         UNFINISHED,
         reason,

@@ -9,7 +9,7 @@
 //! - One rule says whether data may be replaced (`lifecycle/src/etcd/restore/guard.rs`). `etcd restore` asks it too.
 //! - The record lies on the host that gets the data (`lifecycle/src/etcd/restore_notes.rs`). New data has a stamp of the run, and both
 //!   arrive in one rename, so a resumed run knows whether to restore.
-//! - The other members are halted before the data is replaced. systemd refuses to start them until `rejoin`, `reset` or `--abort` removes their mark
+//! - The other members are halted before the data is replaced. systemd refuses to start them until `rejoin`, `reset` or `abort` removes their mark
 //!   (`kubeadm/src/actions/etcd/halt.rs`).
 //! - No member rejoins before the first node is reconciled, because only that node has the keys of the backup.
 //! - What the hosts' commands leave to the user (`leftovers`) goes into the record, so a resumed run reports it too.
@@ -89,7 +89,7 @@ pub struct RestoreWish {
     pub copy_digest: Option<String>,
     /// The path of the cluster file.
     pub path: PathBuf,
-    /// The command without `--copy`, `--abort` and `--yes`, for advice.
+    /// The command without `--copy`, `abort` and `--yes`, for advice.
     pub command: String,
     /// Whether hosts are declared gone.
     pub has_gone_hosts: bool,

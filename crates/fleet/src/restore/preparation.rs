@@ -113,7 +113,7 @@ impl Restore<'_> {
             .map(drop)
     }
 
-    /// The user must see the first error. If a host cannot be reached now, the next run or `--abort` removes its files.
+    /// The user must see the first error. If a host cannot be reached now, the next run or `abort` removes its files.
     pub(super) fn remove_uploads_after_failure(&self) {
         let _ = self.remove_uploads();
     }

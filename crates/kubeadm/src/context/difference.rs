@@ -16,7 +16,7 @@ pub enum Difference {
     /// - why: `reset worker-3` would reset this host, not worker-3
     RefusesSurplusWords,
     /// - kubeadm: begins its help with `init` and `join`
-    /// - kubewright: begins it with the ten most common tasks
+    /// - kubewright: begins it with the ten most common tasks, and lists the commands under headings
     /// - why: it has many more commands
     ListsCommonTasks,
     /// - kubeadm: refuses the flag in `certs renwe all --config FILE`

@@ -97,7 +97,7 @@ notes! {
         name: "patch.json",
         format: Format::Json,
         damage: Damage::FailsAsUnfinished,
-        reason: "the node may be cordoned, and packages half installed; `node patch` begins again, and `node patch --abort` uncordons",
+        reason: "the node may be cordoned, and packages half installed; `node patch` begins again, and `node patch abort` uncordons",
         at_reset: AtReset::Removed,
         work: Some(Work { name: "node patch", sign: Sign::PatchProgress, condition: Some(Condition::Patch) }),
     },

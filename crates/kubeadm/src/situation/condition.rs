@@ -55,11 +55,11 @@ impl Condition {
             Self::Patch => &[
                 ("see why it has stopped", Some("journalctl --unit kubewright-patch")),
                 ("To finish it, run the same command again", None),
-                ("To give it up and uncordon the node", Some("kubewright node patch --abort")),
+                ("To give it up and uncordon the node", Some("kubewright node patch abort")),
             ],
             Self::Runtime => &[
-                ("finish it", Some("kubewright node runtime upgrade --continue")),
-                ("To roll it back", Some("kubewright node runtime rollback")),
+                ("finish it", Some("kubewright node runtime continue")),
+                ("To give it up", Some("kubewright node runtime abort")),
             ],
             Self::Readdress => &[
                 (
@@ -79,10 +79,7 @@ impl Condition {
             ],
             Self::ClusterRestore | Self::Halted => &[
                 ("run the same `kubewright cluster restore` again: it resumes where it stopped", None),
-                (
-                    "To give it up, if no data was replaced yet",
-                    Some("kubewright cluster restore FILE --abort"),
-                ),
+                ("To give it up, if no data was replaced yet", Some("kubewright cluster restore FILE abort")),
             ],
         }
     }

@@ -130,11 +130,11 @@ operations! {
     CgroupDriver        "node cgroup-driver migrate"    [Warn   Refuse Warn   Go     Refuse Go     Go     Go     Refuse Refuse Refuse Refuse] Planned;
     RuntimeUpgrade      "node runtime upgrade"          [Refuse Refuse Warn   Refuse Refuse Go     Go     Warn   Refuse Refuse Go     Refuse] Planned;
     RuntimeRollback     "node runtime rollback"         [Warn   Warn   Warn   Warn   Warn   Go     Go     Warn   Refuse Warn   Go     Warn  ] Planned;
-    RuntimeContinue     "node runtime upgrade --continue" [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Planned;
+    RuntimeContinue     "node runtime continue"         [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Planned;
     Readdress           "node readdress"                [Refuse Refuse Warn   Warn   Warn   Go     Go     Warn   Refuse Warn   Warn   Go    ] Planned;
     Patch               "node patch"                    [Refuse Refuse Warn   Refuse Refuse Warn   Refuse Warn   Refuse Go     Refuse Refuse] Planned;
-    PatchContinue       "node patch --continue"         [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Planned;
-    PatchAbort          "node patch --abort"            [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    PatchContinue       "node patch continue"           [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Planned;
+    PatchAbort          "node patch abort"              [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Go    ] Nothing;
     NodePrepare         "node prepare"                  [Go     Go     Go     Go     Go     Go     Go     Go     Go     Warn   Refuse Go    ] Nothing;
     NodeUnprepare       "node unprepare"                [Go     Go     Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go    ] Nothing;
     KubeletArguments    "cluster apply"                 [Go     Refuse Go     Refuse Go     Go     Go     Go     Refuse Warn   Refuse Refuse] Nothing;

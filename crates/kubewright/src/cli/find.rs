@@ -23,17 +23,20 @@ pub fn find<'a>(from: &Place, arguments: &[&'a str]) -> Result<(Place, Vec<&'a s
     // groups others rejects an unknown subcommand here, whatever flags follow.
     let holds_others = place.command().action == Action::ShowHelp
         && place.called_as().does(Difference::FindsUnknownCommandsFirst);
+    let names_task = |name| suggestions::for_task(&place.path(), name).is_some();
     match first_positional(&place, &rest) {
-        Some((at, name)) if place.is_root() || holds_others => Err(Problem::UnknownCommand {
-            name: name.to_owned(),
-            parent: place.path(),
-            similar: match suggestions::commands(&place, name) {
-                similar if similar.is_empty() && !place.is_root() => {
-                    suggestions::from_the_top(&place, rest.get(at..).unwrap_or_default())
-                }
-                similar => similar,
-            },
-        }),
+        Some((at, name)) if place.is_root() || holds_others || names_task(name) => {
+            Err(Problem::UnknownCommand {
+                name: name.to_owned(),
+                parent: place.path(),
+                similar: match suggestions::commands(&place, name) {
+                    similar if similar.is_empty() && !place.is_root() => {
+                        suggestions::from_the_top(&place, rest.get(at..).unwrap_or_default())
+                    }
+                    similar => similar,
+                },
+            })
+        }
         _ => Ok((place, rest)),
     }
 }

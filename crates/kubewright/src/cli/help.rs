@@ -9,7 +9,7 @@ use super::flag::{Flag, Kind};
 use super::place::Place;
 use super::quote::quote;
 use super::tree::shared::HELP;
-use super::{Edition, completion, program};
+use super::{Edition, completion, headings, program};
 
 /// The minimum width of the column of command names.
 const MIN_NAME_WIDTH: usize = 11;
@@ -74,9 +74,12 @@ fn usage(place: &Place, help: &[&'static Flag]) -> String {
     }
     if has_commands {
         let width = commands.iter().map(|c| c.name().len()).max().unwrap_or_default().max(MIN_NAME_WIDTH);
-        text.push_str("\n\nAvailable Commands:");
-        for shown in commands.iter().filter(|command| command.is_listed()) {
-            let _ = write!(text, "\n  {:width$} {}", shown.name(), shown.short);
+        let listed = commands.iter().filter(|command| command.is_listed()).map(|command| command.name());
+        for (heading, names) in headings::divide(place, listed.collect()) {
+            let _ = write!(text, "\n\n{heading}:");
+            for shown in names.iter().filter_map(|name| commands.iter().find(|it| it.name() == *name)) {
+                let _ = write!(text, "\n  {:width$} {}", shown.name(), shown.short);
+            }
         }
     }
     for (title, flags) in [

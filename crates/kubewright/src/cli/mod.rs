@@ -14,6 +14,7 @@ mod find;
 mod flag;
 mod flags;
 mod former;
+mod headings;
 mod help;
 pub mod kube_up;
 mod man;

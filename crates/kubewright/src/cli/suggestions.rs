@@ -15,6 +15,35 @@ const FAR: usize = 2;
 /// The maximum number of nested commands that are suggested for one word.
 const MOST: usize = 3;
 
+const TO_BACK_UP: &str = "backups are snapshots of etcd. To schedule them: kubewright etcd snapshot schedule\n\
+                          To send one now: kubewright etcd snapshot send";
+const TO_REPAIR: &str = "to find the cause of a fault, and fix it: kubewright doctor --fix";
+
+/// Tasks whose names are no commands: the command below which people look for one, the word that they try, and the advice.
+const TASKS: [(&str, &str, &str); 7] = [
+    ("kubewright", "backup", TO_BACK_UP),
+    ("kubewright etcd", "backup", TO_BACK_UP),
+    ("kubewright", "repair", TO_REPAIR),
+    ("kubewright etcd", "repair", TO_REPAIR),
+    ("kubewright node", "repair", TO_REPAIR),
+    (
+        "kubewright cluster",
+        "backup",
+        "add the field backup to the cluster file, and run: kubewright cluster apply FILE",
+    ),
+    (
+        "kubewright cluster",
+        "upgrade",
+        "change kubernetesVersion in the cluster file, and run: kubewright cluster apply FILE\n\
+         Without a cluster file, begin on a control-plane node with: kubewright upgrade plan",
+    ),
+];
+
+/// Says which command does the task that `typed` names. `parent` is the path of the command before that word.
+pub fn for_task(parent: &str, typed: &str) -> Option<&'static str> {
+    TASKS.iter().find(|(below, word, _)| (*below, *word) == (parent, typed)).map(|(.., advice)| *advice)
+}
+
 /// Suggests commands for a word that is not a subcommand of `place`.
 ///
 /// kubeadm suggests commands only for the first word. Under the name `kubewright` there are suggestions at every level, and

@@ -6,6 +6,7 @@ use std::fmt;
 use host::diagnostic::{Code, ExitStatus, Explain};
 
 use super::problem::Problem;
+use super::suggestions;
 use super::values::ValueError;
 
 #[derive(Clone, Debug)]
@@ -63,7 +64,10 @@ impl Explain for UsageError {
 
     fn help(&self) -> Option<String> {
         let similar = match &self.problem {
-            Problem::UnknownCommand { similar, .. } => similar.join(" or "),
+            Problem::UnknownCommand { parent, name, similar } => match suggestions::for_task(parent, name) {
+                Some(advice) => return Some(advice.to_owned()),
+                None => similar.join(" or "),
+            },
             Problem::UnknownFlag { similar, .. } => {
                 similar.iter().map(|name| format!("--{name}")).collect::<Vec<_>>().join(" or ")
             }

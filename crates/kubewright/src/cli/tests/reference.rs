@@ -61,7 +61,9 @@ fn flags(place: &Place, described: &mut Vec<String>) -> String {
         let _ = writeln!(text, "\nAs above: {}.", as_code(names.iter().map(String::as_str)));
     }
     if !place.is_root() && !place.command().persistent_flags.is_empty() {
-        text.push_str("\nThe subcommands take these flags too.\n");
+        let inherited = shown(place.command().persistent_flags.iter());
+        let names: Vec<String> = inherited.iter().map(|flag| format!("--{}", flag.name)).collect();
+        let _ = writeln!(text, "\nThe subcommands take {} too.", as_code(names.iter().map(String::as_str)));
     }
     described.extend(new.into_iter().map(|(_, row)| row));
     text

@@ -160,6 +160,35 @@ fn our_own_voice_knows_which_command_was_meant_at_any_depth() {
 }
 
 #[test]
+fn the_name_of_a_task_leads_to_its_command() {
+    for (line, expected) in [
+        ("backup", "kubewright etcd snapshot schedule"),
+        ("backup --help", "kubewright etcd snapshot send"),
+        ("etcd backup --to s3://a", "kubewright etcd snapshot send"),
+        ("repair", "kubewright doctor --fix"),
+        ("cluster upgrade", "kubewright cluster apply FILE"),
+        ("cluster upgrade cluster.yaml --yes", "kubewright cluster apply FILE"),
+    ] {
+        let words = Vec::from_iter(line.split(' '));
+        assert!(refuse(CalledAs::Kubewright, &words).help().unwrap().contains(expected), "{line}");
+        assert_eq!(refuse(CalledAs::Kubeadm, &words).help().unwrap(), "kubeadm --help");
+    }
+}
+
+#[test]
+fn resuming_and_giving_up_are_words_and_no_flags() {
+    for place in all_places(Edition::newest(CalledAs::Kubewright)) {
+        let help = help::render_help(&place);
+        assert!(!help.contains("--continue") && !help.contains("--abort"), "{help}");
+    }
+    for line in ["node patch continue", "node patch abort", "node runtime continue", "node runtime abort"] {
+        let words = Vec::from_iter(line.split(' '));
+        assert_eq!(run(CalledAs::Kubewright, &words).command, words);
+    }
+    assert_eq!(run(CalledAs::Kubewright, &["node", "patch", "--", "abort"]).positionals, ["abort"]);
+}
+
+#[test]
 fn further_commands_are_those_of_our_own_voice_alone() {
     for name in ["explain", "man"] {
         assert_eq!(run(CalledAs::Kubewright, &[name]).command, [name]);

@@ -132,7 +132,7 @@ The exit status is 0 if the rehearsal has passed, 1 if it has failed, and 2 if i
 
 pub const CLUSTER_RESTORE: Command = Command::run(
     Task::Cluster(Cluster::Restore),
-    "restore file",
+    "restore file [abort]",
     "Restore the cluster from a backup",
     &[
         &[
@@ -141,23 +141,25 @@ pub const CLUSTER_RESTORE: Command = Command::run(
             Flag::list("gone", &[], "Hosts that cannot be reached, and are switched off or destroyed."),
             Flag::switch("recover", "Keep the newer data of the surviving etcd members, and only replace what is lost."),
             Flag::switch("force", "Discard newer data, even if a majority of the etcd members works."),
-            TAKE_OVER,
+            Flag { usage: "Let the restored cluster send the backups, also on other hosts than the original's, because that is gone for good.", ..TAKE_OVER },
             Flag::switch("practice", "Restore on empty hosts beside the original, and never write to the target of backups."),
-            Flag::switch("abort", "Give up an interrupted restore that has replaced no data yet, and start the halted members again."),
+            // A hidden spelling of the word `abort`, for scripts.
+            Flag::switch("abort", ""),
             YES,
         ],
         DOWNLOADS,
         EVENT_OUTPUT,
     ],
 )
-.takes(Positionals::AtMost(1))
+.takes(Positionals::AtMost(2))
 .long(
     r#"Fetches a backup from the target in the field 'backup', shows what will be lost, and asks. The hosts may still run, have lost their
 majority, or be empty, also at new addresses. Data that is replaced stays on its host. In the end the file is applied: empty hosts
 join, and surviving workers return as they are.
 
 If a host has newer data than the backup, you are asked whether the cluster should continue from it instead. --yes does not answer that.
-If a run is interrupted, run it again: data that it has restored is not replaced a second time.
+If a run is interrupted, run it again: data that it has restored is not replaced a second time. As long as it has replaced no data,
+'abort' gives it up, and starts the halted members again.
 
 The cluster takes over the backups if the hosts are the original's: one of its nodes has survived, or they have the addresses of its
 etcd members. On other hosts it sends no backups, unless you add --take-over. With --recover, or a file for --copy, the target need
@@ -170,6 +172,9 @@ With --practice, no Pod outside kube-system and the Pod network starts until you
 
   # Two of three control-plane hosts are destroyed, and the third has the newest data
   {program} cluster restore cluster.yaml --gone cp2,cp3 --recover
+
+  # Give up an interrupted restore
+  {program} cluster restore cluster.yaml abort
 
   # A practice run, with a copy of the file that has the addresses of spare hosts
   {program} cluster restore practice.yaml --practice"#,

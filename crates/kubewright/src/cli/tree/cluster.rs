@@ -85,7 +85,12 @@ const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan file", "S
   {program} cluster apply cluster.yaml --plan plan.json"#,
     );
 
-const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply file", "Create or change the cluster, so that it matches the file", &[&[YES, AGREED, TAKE_OVER], BATCHES, DOWNLOADS, EVENT_OUTPUT])
+const TAKE_OVER_BACKUPS: Flag = Flag {
+    usage: "Let this cluster send the backups from now on, because the instance that has sent them is gone for good.",
+    ..TAKE_OVER
+};
+
+const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply file", "Create or change the cluster, so that it matches the file", &[&[YES, AGREED, TAKE_OVER_BACKUPS], BATCHES, DOWNLOADS, EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Shows what is to be done, asks, and does it: control-plane nodes one after the other, workers at once. Only differences from the

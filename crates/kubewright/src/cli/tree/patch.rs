@@ -20,13 +20,17 @@ const ORDER: &[Flag] = &[
     Flag::switch("dry-run", "Only refresh the index of packages, and show what would be done."),
     YES,
 ];
-const WAYS_ON: &[Flag] = &[
-    Flag::switch(
-        "abort",
-        "Give up a patch, and uncordon this node. On a control-plane node, also stop waiting for one that is rebooting.",
-    ),
-    Flag::switch("continue", "Resume the patch that has begun. Its service does this."),
-];
+/// Hidden spellings of the subcommands, for scripts and for the service.
+const WAYS_ON: &[Flag] = &[Flag::switch("abort", ""), Flag::switch("continue", "")];
+
+const CONTINUE: Command =
+    Command::run(Task::Node(Node::PatchContinue), "continue", "Resume the patch that has begun", &[EVENT_OUTPUT])
+        .long("Resumes the patch that has begun on this node. Its service does this by itself.");
+
+const ABORT: Command =
+    Command::run(Task::Node(Node::PatchAbort), "abort", "Give up a patch, and uncordon this node", &[EVENT_OUTPUT]).long(
+        "Gives up a patch, and uncordons this node. On a control-plane node, it also ends the wait for one that is rebooting.",
+    );
 
 pub const NODE_PATCH: Command = Command::run(Task::Node(Node::Patch), "patch [-- command...]", "Install the distribution's updates on this node, and reboot it if needed", &[ORDER, DRAIN, WAYS_ON, EVENT_OUTPUT])
     .takes(Positionals::AtLeast(0))
@@ -38,7 +42,8 @@ Without a reboot, the services that run replaced libraries are restarted, but ne
 
 A control-plane node waits for the lock, and refuses if etcd would lose its majority. A node that you have cordoned stays cordoned."#,
     )
-    .example("  {program} node patch");
+    .example("  {program} node patch")
+    .commands(&[CONTINUE, ABORT]);
 
 pub const CLUSTER_PATCH: Command = Command::run(Task::Cluster(Cluster::Patch), "patch file [-- command...]", "Install the distribution's updates on all hosts, and reboot them if needed", &[ORDER, &[HOSTS], EVENT_OUTPUT])
     .takes(Positionals::AtLeast(1))

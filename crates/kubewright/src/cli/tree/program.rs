@@ -30,7 +30,7 @@ pub const OWN_LONG: &str = r#"Sets up and maintains Kubernetes clusters.
   Renew certificates             {program} certs renew all
   Take this node out             {program} reset
 
-After an interruption, run the same command again. Upgrades and changes of keys also have 'continue' and 'abort'."#;
+After an interruption, run the same command again. Upgrades, patches and changes of keys also have 'continue' and 'abort'."#;
 
 pub const COMPLETION: Command = Command::special(
     "completion SHELL",

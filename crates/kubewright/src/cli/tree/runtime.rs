@@ -7,7 +7,7 @@ use crate::cli::flag::Flag;
 use crate::cli::task::{Node, Task};
 
 pub const RUNTIME: Command =
-    Command::group("runtime", "Upgrade the containerd of this node", &[UPGRADE, ROLLBACK]);
+    Command::group("runtime", "Upgrade the containerd of this node", &[UPGRADE, CONTINUE, ABORT, ROLLBACK]);
 
 const UPGRADE: Command = Command::run(
     Task::Node(Node::RuntimeUpgrade),
@@ -17,7 +17,8 @@ const UPGRADE: Command = Command::run(
         &[
             Flag::text("bundle", "", "Take containerd from this bundle instead of downloading it; see 'bundle create'."),
             BUNDLE_DIGEST,
-            Flag::switch("continue", "Only finish an interrupted upgrade or rollback."),
+            // A hidden spelling of the command `continue`, for scripts and for the service.
+            Flag::switch("continue", ""),
             DRY_RUN,
             KUBECONFIG_SEARCHED,
         ],
@@ -44,6 +45,21 @@ Run it on one node at a time, starting with a worker node. If the command is kil
   {program} node runtime upgrade 2.3.9"#,
 );
 
+const CONTINUE: Command = Command::run(
+    Task::Node(Node::RuntimeContinue),
+    "continue",
+    "Finish an interrupted upgrade or rollback of containerd",
+    &[&[KUBECONFIG_SEARCHED], EVENT_OUTPUT],
+);
+
+const ABORT: Command = Command::run(
+    Task::Node(Node::RuntimeAbort),
+    "abort",
+    "Give up an interrupted upgrade of containerd",
+    &[&[KUBECONFIG_SEARCHED], EVENT_OUTPUT],
+)
+.long("Puts back the containerd from before an interrupted upgrade. It leaves a finished upgrade alone; 'rollback' undoes that.");
+
 const ROLLBACK: Command = Command::run(
     Task::Node(Node::RuntimeRollback),
     "rollback",
@@ -51,6 +67,5 @@ const ROLLBACK: Command = Command::run(
     &[&[DRY_RUN, KUBECONFIG_SEARCHED], DRAIN, EVENT_OUTPUT],
 )
 .long(
-    r#"Drains the node, and puts back the files that 'node runtime upgrade' has replaced. It needs no download. It also rolls back an
-upgrade that was interrupted."#,
+    r#"Drains the node, and puts back the files that 'node runtime upgrade' has replaced. It needs no download."#,
 );

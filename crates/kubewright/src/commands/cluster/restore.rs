@@ -36,10 +36,11 @@ use crate::render::{self, table};
 const AGAIN: &str = "then run the same command again";
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
+    let gives_up = gives_up(command)?;
     let (path, mut file) = file(command)?;
     let failed = |e: FleetError| Failure::of(&e);
     let gone = leave_out_gone(command, &mut file)?;
-    let mut wish = wish(command, path, &gone)?;
+    let mut wish = wish(command, path, &gone, gives_up)?;
     let etcd_file = file.of_etcd_hosts();
     let everyone = ClusterFile {
         hosts: [file.hosts.clone(), etcd_file.hosts.clone()].concat(),
@@ -47,7 +48,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     };
     let (nodes, etcd) = (reach(command, &file)?, reach(command, &etcd_file)?);
     let restore = Restore { nodes: &nodes.fleet, etcd: &etcd.fleet };
-    if command.invocation.flags.bool(names::ABORT) {
+    if gives_up {
         return abort(command, &restore, &everyone, &wish);
     }
     let remains = restore.observe(waits).map_err(failed)?;
@@ -218,7 +219,18 @@ fn finish(
     ))
 }
 
-/// `--abort`: lets the former cluster go on.
+/// Whether the word `abort` follows the file.
+fn gives_up(command: &Command<'_>) -> Result<bool, Failure> {
+    let help =
+        "to resume a restore, run its command again. To give it up: kubewright cluster restore FILE abort";
+    match command.invocation.positionals.as_slice() {
+        [_, word] if word == "abort" => Ok(true),
+        [_, _] => Err(usage("only the word abort may follow the file", help)),
+        _ => Ok(command.invocation.flags.bool(names::ABORT)),
+    }
+}
+
+/// `abort`: lets the former cluster go on.
 fn abort(
     command: &Command<'_>,
     restore: &Restore<'_>,
@@ -269,15 +281,25 @@ fn again(mut failure: Failure, advice: &str) -> Failure {
 }
 
 /// Reads the flags.
-fn wish(command: &Command<'_>, path: std::path::PathBuf, gone: &[String]) -> Result<RestoreWish, Failure> {
-    use names::{ABORT, COPY, FORCE, PRACTICE, RECOVER, TAKE_OVER};
+fn wish(
+    command: &Command<'_>,
+    path: std::path::PathBuf,
+    gone: &[String],
+    gives_up: bool,
+) -> Result<RestoreWish, Failure> {
+    use names::{COPY, FORCE, PRACTICE, RECOVER, TAKE_OVER};
     let flags = &command.invocation.flags;
     let conflicts = [
         (RECOVER, FORCE, "--recover keeps newer data, and --force discards it"),
         (PRACTICE, TAKE_OVER, "--practice leaves the backups to the original, and --take-over takes them"),
         (PRACTICE, RECOVER, "--practice needs empty hosts, and --recover the data of surviving ones"),
-        (ABORT, RECOVER, "--abort only gives up a restore, and --recover begins one"),
     ];
+    if gives_up && flags.bool(RECOVER) {
+        return Err(usage(
+            "abort only gives up a restore, and --recover begins one",
+            "leave out one of them",
+        ));
+    }
     if let Some((.., reason)) =
         conflicts.iter().find(|(one, other, _)| flags.bool(*one) && flags.bool(*other))
     {
@@ -286,9 +308,8 @@ fn wish(command: &Command<'_>, path: std::path::PathBuf, gone: &[String]) -> Res
     refuse_empty(command, COPY, flags.string(COPY).is_empty())?;
     let mut words = format!("kubewright cluster restore {}", ShellWord::of(&path));
     words.extend((!gone.is_empty()).then(|| format!(" --gone {}", gone.join(","))));
-    let repeated = [RECOVER, FORCE, PRACTICE, TAKE_OVER]
-        .into_iter()
-        .filter(|name| flags.bool(*name) && !flags.bool(ABORT));
+    let repeated =
+        [RECOVER, FORCE, PRACTICE, TAKE_OVER].into_iter().filter(|name| flags.bool(*name) && !gives_up);
     words.extend(repeated.map(|name| format!(" --{name}")));
     let copy: Option<String> = flags.changed(COPY).then(|| flags.string(COPY).into());
     let own_file = copy.as_deref().filter(|name| fetch::is_file(command, Some(name)));

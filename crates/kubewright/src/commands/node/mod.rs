@@ -34,9 +34,13 @@ pub fn run(command: &Command<'_>, task: Node) -> Result<(), Failure> {
         Node::Unprepare => run_unprepare(command),
         Node::Drain => run_drain(command),
         Node::Patch => patch::run(command),
+        Node::PatchAbort => patch::abort(command),
+        Node::PatchContinue => patch::resume(command),
         Node::Readdress => readdress::run(command),
         Node::Remove => run_remove(command),
         Node::RuntimeUpgrade => runtime::upgrade(command),
+        Node::RuntimeContinue => runtime::resume(command),
+        Node::RuntimeAbort => runtime::abort(command),
         Node::RuntimeRollback => runtime::roll_back(command),
         Node::MigrateCgroupDriver => run_migrate(command),
     }

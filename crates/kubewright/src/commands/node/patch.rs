@@ -15,18 +15,10 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (context, flags) = (command.context, &command.invocation.flags);
     let failed = |e: PatchError| Failure::of(&e);
     if flags.bool(names::ABORT) {
-        let was_there = wait(patch::abort(context))?.map_err(failed)?;
-        let text = if was_there { "The patch is given up.\n" } else { "No patch is under way.\n" };
-        command.report(
-            text,
-            json!({ "result": if was_there { "done" } else { "already-done" }, "changed": was_there }),
-        );
-        return Ok(());
+        return abort(command);
     }
     if flags.bool(names::CONTINUE) {
-        let stage = wait(patch::go_on(context))?.map_err(failed)?;
-        report(command, stage.as_ref(), None);
-        return Ok(());
+        return resume(command);
     }
     let order = order(command, &command.invocation.positionals);
     let prospect = wait(patch::look(context, &order))?.map_err(failed)?;
@@ -47,6 +39,22 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     })?;
     let (stage, outcome) = ended.map_err(failed)?;
     report(command, Some(&stage), outcome.as_ref());
+    Ok(())
+}
+
+pub(super) fn resume(command: &Command<'_>) -> Result<(), Failure> {
+    let stage = wait(patch::go_on(command.context))?.map_err(|e| Failure::of(&e))?;
+    report(command, stage.as_ref(), None);
+    Ok(())
+}
+
+pub(super) fn abort(command: &Command<'_>) -> Result<(), Failure> {
+    let was_there = wait(patch::abort(command.context))?.map_err(|e| Failure::of(&e))?;
+    let text = if was_there { "The patch is given up.\n" } else { "No patch is under way.\n" };
+    command.report(
+        text,
+        json!({ "result": if was_there { "done" } else { "already-done" }, "changed": was_there }),
+    );
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! `node runtime upgrade` and `node runtime rollback`.
+//! The commands of `node runtime`.
 
 use downloads::ContainerdChoice;
 use host::Code;
@@ -18,19 +18,11 @@ pub(super) fn upgrade(command: &Command<'_>) -> Result<(), Failure> {
     if flags.bool(names::CONTINUE) {
         if version.is_some() || !path.is_empty() || request.dry_run {
             return Err(usage(
-                "--continue takes no version, no bundle and no --dry-run",
-                "remove them, or --continue",
+                "an interrupted change is finished without a version, a bundle or --dry-run",
+                "run: kubewright node runtime continue",
             ));
         }
-        let resumed = wait(runtime_upgrade::resume(context, &request))?.map_err(|e| Failure::of(&e))?;
-        match resumed {
-            Some(outcome) => report(command, &outcome),
-            None => command.report(
-                "No change of containerd is under way.\n",
-                json!({ "result": "already-done", "changed": false }),
-            ),
-        }
-        return Ok(());
+        return resume(command);
     }
     let (path, pin) = match (version, path) {
         (_, "") => {
@@ -44,6 +36,20 @@ pub(super) fn upgrade(command: &Command<'_>) -> Result<(), Failure> {
     let source = RuntimeSource { path, pin };
     let outcome = wait(runtime_upgrade::upgrade(context, &source, &request))?.map_err(|e| Failure::of(&e))?;
     report(command, &outcome);
+    Ok(())
+}
+
+pub(super) fn resume(command: &Command<'_>) -> Result<(), Failure> {
+    let request = RuntimeRequest { kubeconfig: kubeconfig(command), ..RuntimeRequest::default() };
+    let outcome = wait(runtime_upgrade::resume(command.context, &request))?.map_err(|e| Failure::of(&e))?;
+    report_interrupted(command, outcome.as_ref());
+    Ok(())
+}
+
+pub(super) fn abort(command: &Command<'_>) -> Result<(), Failure> {
+    let request = RuntimeRequest { kubeconfig: kubeconfig(command), ..RuntimeRequest::default() };
+    let outcome = wait(runtime_upgrade::abort(command.context, &request))?.map_err(|e| Failure::of(&e))?;
+    report_interrupted(command, outcome.as_ref());
     Ok(())
 }
 
@@ -75,6 +81,17 @@ fn request(command: &Command<'_>) -> RuntimeRequest {
         losses: losses(flags),
         drain_limit: flags.duration(names::TIMEOUT).or_zero(),
         dry_run: flags.bool(names::DRY_RUN),
+    }
+}
+
+/// Reports how an interrupted change has ended, if there was one.
+fn report_interrupted(command: &Command<'_>, outcome: Option<&RuntimeOutcome>) {
+    match outcome {
+        Some(outcome) => report(command, outcome),
+        None => command.report(
+            "No change of containerd is under way.\n",
+            json!({ "result": "already-done", "changed": false }),
+        ),
     }
 }
 

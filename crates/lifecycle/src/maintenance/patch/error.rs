@@ -85,7 +85,7 @@ impl Explain for PatchError {
             Self::PackagesLocked { .. } => "wait until it has ended, and run the command again".into(),
             Self::Host(_) | Self::Node(_) | Self::Change(_) | Self::Refresh(_) => return self.inner()?.help(),
             _ => "see on that host: journalctl --unit kubewright-patch. Fix the cause, and run the command again; or give up there: \
-                  kubewright node patch --abort"
+                  kubewright node patch abort"
                 .into(),
         })
     }

@@ -67,7 +67,7 @@ impl Explain for RuntimeError {
                 "containerd's log shows the cause: journalctl --unit containerd. Fix it, and run the command again".into()
             }
             Self::Stuck(_) => {
-                "find the cause: kubewright doctor. Fix it, and finish: kubewright node runtime upgrade --continue".into()
+                "find the cause: kubewright doctor. Fix it, and finish: kubewright node runtime continue".into()
             }
         })
     }

@@ -62,7 +62,7 @@ pub struct RuntimeSource {
 }
 
 /// The options that an upgrade and a rollback share.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct RuntimeRequest {
     /// Defaults to `admin.conf` on a control-plane node, and to `kubelet.conf` on a worker node.
     pub kubeconfig: Option<PathBuf>,
@@ -118,6 +118,15 @@ pub async fn roll_back(
     }
     let checked = Present::on_disk(context.host)?.rollback(context);
     replace(context, &run, discard_if_unused(context, checked, |_| true)?, request).await
+}
+
+/// Returns this host to the containerd from before an interrupted change. Returns `None` if there is none.
+pub async fn abort(
+    context: Context<'_>,
+    request: &RuntimeRequest,
+) -> Result<Option<RuntimeOutcome>, RuntimeError> {
+    let run = Run::open(context, RUNTIME, Permit::on_host(context, Operation::RuntimeRollback)?)?;
+    finish_interrupted(context, &run, request, Some(Side::Former)).await
 }
 
 /// Waits for a running change, and finishes an interrupted one. Returns `None` if there is none.
@@ -196,7 +205,7 @@ async fn finish_interrupted(
         return Ok(None);
     }
     if request.dry_run {
-        let help = "finish it first: kubewright node runtime upgrade --continue";
+        let help = "finish it first: kubewright node runtime continue";
         return Err(RuntimeError::refused("an earlier change of containerd is not finished", help));
     }
     // The run was killed after it had concluded the change.

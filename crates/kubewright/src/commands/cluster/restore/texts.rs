@@ -93,7 +93,7 @@ pub(super) fn after_failed_preparation(remains: &Remains, path: &Path) -> String
     match remains.halted().as_slice() {
         [] => advice,
         halted => format!(
-            "{advice}\nAn earlier run has halted the etcd members of {}. To give that run up: kubewright cluster restore {} --abort",
+            "{advice}\nAn earlier run has halted the etcd members of {}. To give that run up: kubewright cluster restore {} abort",
             halted.join(", "),
             ShellWord::of(path)
         ),
