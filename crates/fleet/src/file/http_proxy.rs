@@ -94,8 +94,8 @@ mod tests {
     const ONE_HOST: &str = "hosts:\n- {name: cp1, role: control-plane, ssh: {address: 203.0.113.1}}\n";
 
     fn proxy_of(lines: &str) -> Result<HttpProxy, String> {
-        let (path, mut host) = (Path::new("/work/cluster.yaml"), FakeHost::ready());
-        host.file("/work/password", "hunter2\r\n");
+        let (path, mut host) = (Path::new("/srv/cluster.yaml"), FakeHost::ready());
+        host.file("/srv/password", "hunter2\r\n");
         let mut file = ClusterFile::parse(path, &format!("{BEGINNING}{lines}")).unwrap();
         file.read_http_proxy(&host, path).map_err(|fault| fault.message)?;
         Ok(file.proxy_for_downloads().unwrap())
