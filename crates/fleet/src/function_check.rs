@@ -11,8 +11,8 @@ use lifecycle::function_check::requests::{
     ChooseTrialPod, DeleteTrialPod, ListUncheckedNodes, MarkUnchecked, ObserveFunctionTargets, ProbeFunction,
 };
 use lifecycle::function_check::{
-    ATTEMPT_INTERVAL, FunctionCheck, FunctionDepth, FunctionFindings, FunctionReport, RECOVERY_TIMEOUT,
-    STEADY_TIMEOUT, TrialPod, UNCHECKED_ANNOTATION,
+    ATTEMPT_INTERVAL, Function, FunctionCheck, FunctionDepth, FunctionFindings, FunctionOutcome,
+    FunctionReport, RECOVERY_TIMEOUT, STEADY_TIMEOUT, TrialPod, UNCHECKED_ANNOTATION,
 };
 use serde_json::{Value, json};
 
@@ -46,6 +46,15 @@ pub enum ClusterFunction {
 }
 
 impl FormerFunction {
+    /// For nodes without a past. They must be seen to reach Services, so a check that could not be made is no success.
+    pub(crate) fn of_new_nodes(nodes: &BTreeSet<String>) -> Self {
+        let expected = FunctionReport::from_iter([(Function::Service, FunctionOutcome::Works)]);
+        Self {
+            reports: nodes.iter().map(|node| (node.clone(), expected.clone())).collect(),
+            ..Self::default()
+        }
+    }
+
     /// Forgets the failures, for an operation that may have caused them before it began.
     pub(crate) fn without_failures(mut self) -> Self {
         self.reports.values_mut().for_each(|report| *report = report.working());
@@ -84,6 +93,11 @@ impl FormerFunction {
         self.mark(member, node, Some(self.of(node)))
     }
 
+    /// Lets the cluster forget that a node was changed, because it has passed its check.
+    pub(crate) fn record_pass(&self, member: &Connection, node: &str) -> Result<(), FleetError> {
+        self.mark(member, node, None)
+    }
+
     /// A node on which nothing was seen to work has nothing to lose. That covers a member whose program is older than the check.
     fn mark(
         &self,
@@ -110,7 +124,7 @@ impl FormerFunction {
         let (name, (_, findings)) =
             (&site.host.name, self.check(member, site.connection, timeout, site.event));
         if findings.errors.is_empty() {
-            return self.mark(member, name, None);
+            return self.record_pass(member, name);
         }
         let help = format!(
             "no further node was changed. Find the cause on {name}: {DIAGNOSIS}\n\

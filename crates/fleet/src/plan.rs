@@ -144,6 +144,9 @@ pub struct Plan {
     /// The nodes that the run waits for, until the file's cloud controller manager has initialized them.
     #[serde(skip)]
     pub initialization: Option<Initialization>,
+    /// Whether an entry of `manifests` has a cloud controller manager.
+    #[serde(skip)]
+    pub has_cloud_controller: bool,
     /// What the drains would meet.
     #[serde(skip)]
     pub drains: DrainOutlook,
@@ -397,6 +400,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let plan = Plan {
         replaced: seen.nodes.iter().filter(is_replaced).map(|node| node.name.clone()).collect(),
         patch: None,
+        has_cloud_controller: seen.manifests.cloud_controller.is_some(),
         initialization: Initialization::of(file, seen, &steps),
         drains: DrainOutlook::default(),
         takes_over: false,

@@ -155,8 +155,8 @@ impl<O: Operator> Convergence<'_, O> {
         let done = summary.conclude(fleet.file, &current)?;
         fleet.remember(&seen, &current)?;
         end_restore(&fleet, &seen, &current, agreement.scope)?;
-        self.check_unchecked(&fleet, &current, &self.observe_unchecked(&fleet, &current, agreement.scope))?;
         self.await_initialization(&fleet, &current, &story)?;
+        self.check_unchecked(&fleet, &current, &self.observe_unchecked(&fleet, &current, agreement.scope))?;
         Ok((self.operator.end(story, &current, &done), seen))
     }
 

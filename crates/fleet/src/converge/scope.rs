@@ -82,19 +82,28 @@ impl Scope {
     fn covers(&self, plan: &Plan, step: &Step) -> bool {
         match self {
             Self::File | Self::TakeOver | Self::Restore => true,
-            Self::Arriving => is_of_arrival(plan, step),
-            Self::Leaving(hosts) => hosts.contains(&step.host) || is_of_arrival(plan, step),
+            Self::Arriving => is_of_arrival(plan, step) || resumes_initialization(plan, step),
+            Self::Leaving(hosts) => {
+                hosts.contains(&step.host) || is_of_arrival(plan, step) || only_waits(step)
+            }
         }
     }
 }
 
 fn is_of_arrival(plan: &Plan, step: &Step) -> bool {
     let equips_node = OF_NEW_NODES.contains(&step.action) || step.action.is_of_feature();
-    // A run that was interrupted before the cloud controller manager worked has left its nodes unfinished.
-    let is_new = plan.creates_node(&step.host)
-        || plan.initialization.as_ref().is_some_and(|it| it.concerns(&step.host));
-    let is_only_awaited = step.action == Action::ApplyManifests && step.changes.is_empty();
-    ARRIVAL.contains(&step.action) || (equips_node && is_new) || is_only_awaited
+    ARRIVAL.contains(&step.action) || (equips_node && plan.creates_node(&step.host))
+}
+
+/// Whether a step is left from a run that has ended before the cloud controller manager and its nodes were ready.
+fn resumes_initialization(plan: &Plan, step: &Step) -> bool {
+    let is_waiting = plan.initialization.as_ref().is_some_and(|it| it.concerns(&step.host));
+    (is_waiting && OF_NEW_NODES.contains(&step.action)) || (plan.has_cloud_controller && only_waits(step))
+}
+
+/// Whether a step is for an entry that is applied, and was not seen to be ready.
+fn only_waits(step: &Step) -> bool {
+    step.action == Action::ApplyManifests && step.changes.is_empty()
 }
 
 /// Whether the user has agreed to the plan of a stage.
@@ -135,8 +144,11 @@ impl Agreement<'_> {
                 let is_other = |remark: &Remark| remark.help != Condition::ClusterRestore.advice();
                 plan.situations.values_mut().for_each(|summary| summary.unfinished.retain(is_other));
             }
-            // A node that waits must not keep the machines of others from being deleted.
-            Scope::Leaving(_) => plan.initialization = None,
+            // Neither a node nor an add-on that is not ready may keep machines from being deleted.
+            Scope::Leaving(_) => {
+                plan.initialization = None;
+                plan.steps.retain(|step| !only_waits(step));
+            }
             Scope::File | Scope::Arriving => {}
         }
         plan

@@ -12,11 +12,12 @@ use crate::plan::Plan;
 use crate::run::HostEvent;
 
 impl<O: Operator> Convergence<'_, O> {
-    /// Finds those nodes, if the command is about the whole file.
+    /// Finds those nodes, if the command is about the whole file, or may have left new nodes unchecked itself.
     pub(super) fn observe_unchecked(&self, fleet: &Fleet<'_>, plan: &Plan, scope: &Scope) -> FormerFunction {
         let mut before = FormerFunction::default();
-        if let Some(member) = plan.member.as_ref().filter(|_| matches!(scope, Scope::File | Scope::TakeOver))
-        {
+        let is_concerned = matches!(scope, Scope::File | Scope::TakeOver)
+            || (*scope == Scope::Arriving && plan.has_cloud_controller);
+        if let Some(member) = plan.member.as_ref().filter(|_| is_concerned) {
             fleet.add_unchecked(&mut before, member, &self.show_event());
         }
         before

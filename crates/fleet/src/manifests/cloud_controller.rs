@@ -43,10 +43,11 @@ impl ControllerSearch {
     pub fn add(&mut self, entry: &ManifestEntry, objects: &[Value]) {
         let has_plugin = objects.iter().any(is_plugin);
         let controllers = || objects.iter().filter(|it| pod_of(it).is_some_and(tolerates_uninitialized));
-        // The operator of a network plugin may name the taint too.
+        // The operator of a network plugin may name the taint too, and so may an add-on after the controller.
+        let may_be_other = has_plugin || self.found.is_some();
         let controller = controllers()
             .find(|it| pod_of(it).is_some_and(has_provider_argument))
-            .or_else(|| controllers().find(|it| !has_plugin && pod_of(it).is_some_and(names_taint)));
+            .or_else(|| controllers().find(|it| !may_be_other && pod_of(it).is_some_and(names_taint)));
         let placed = |object: &Value| {
             let id = ObjectId::of(object);
             if id.namespace.is_empty() { ObjectId { namespace: entry.namespace().into(), ..id } } else { id }
@@ -152,7 +153,7 @@ mod tests {
         );
         assert_eq!(early("issuer by-taint cilium").unwrap(), "issuer by-taint");
         assert_eq!(early("cilium monitoring autoscaler"), None);
-        let CloudController { entry, workload, .. } = search("aws monitoring").unwrap();
+        let CloudController { entry, workload, .. } = search("aws monitoring by-taint").unwrap();
         assert_eq!((entry.as_str(), workload.namespace.as_str()), ("aws", KUBE_SYSTEM));
     }
 }

@@ -155,10 +155,12 @@ impl Fleet<'_> {
         let event = |event: &Value| on_event(member, HostEvent::Event(event));
         self.wait_until_initialized(Site { connection, host, event: &event }, initialization)?;
         let nodes: Vec<&str> = initialization.nodes.iter().map(String::as_str).collect();
-        self.require_function_of(member, (&nodes, "the new nodes"), &FormerFunction::default(), on_event)
-            .map(drop)
+        let expected = FormerFunction::of_new_nodes(&initialization.nodes);
+        self.require_function_of(member, (&nodes, "the new nodes"), &expected, on_event)?;
+        nodes.iter().try_for_each(|node| expected.record_pass(connection, node))
     }
 
+    /// Without their taints, nothing would show a later run that the nodes have yet to be checked. So they are recorded as unchecked.
     fn wait_until_initialized(
         &self,
         site: Site<'_>,
@@ -171,7 +173,11 @@ impl Fleet<'_> {
         let Some(Obstacle { object, reason, .. }) = site
             .wait(timeout, || Ok(initialization.observe_obstacle(site.connection).unwrap_or_else(unknown)))?
         else {
-            return Ok(());
+            let expected = FormerFunction::of_new_nodes(&initialization.nodes);
+            return initialization
+                .nodes
+                .iter()
+                .try_for_each(|node| expected.announce_change(site.connection, node));
         };
         let workload = format!("{}/{}", object.kind.to_lowercase(), object.name);
         Err(FleetError::Uninitialized {

@@ -9,7 +9,7 @@ use lifecycle::addons::manifests::{
 use serde_json::{Value, from_value, json};
 
 use super::cluster::Cluster;
-use super::user::{Failure, Log, Script, World};
+use super::user::{Failure, Log, Mishap, Script, World};
 use super::{Scope, VERSION, confirmed};
 
 const FILE: &str = "\
@@ -36,6 +36,7 @@ pub(super) struct AddOns {
     /// The entries in the order of their creation, and whether each is finished.
     entries: Vec<(ObjectId, bool)>,
     is_controller_broken: bool,
+    is_later_broken: bool,
 }
 
 /// Puts the files of [`MANIFESTS`] beside the cluster file.
@@ -92,6 +93,7 @@ impl Cluster {
         match id.name.as_str() {
             "controller" => self.add_ons.is_controller_broken.then_some("its image does not exist"),
             "credentials" => None,
+            "later" if self.add_ons.is_later_broken => Some("its Pod crashes"),
             _ => (self.waiting_nodes() == self.nodes.len()).then_some("no node takes its Pod"),
         }
     }
@@ -222,4 +224,39 @@ fn without_a_controller_in_the_file_the_run_warns_and_does_not_wait() {
         matches!(&log.warnings[..], [warning] if warning.contains("no entry of manifests has one")),
         "{log:?}"
     );
+}
+
+#[test]
+fn an_add_on_that_never_became_ready_keeps_no_node_from_leaving() {
+    let mut world = with_controller();
+    world.file.push_str(WORKER);
+    world.cluster.add_ons.is_later_broken = true;
+    assert_eq!(world.apply(&Script::default()).code(), Some("cluster.manifests"));
+    world.edit("name: w1,", "name: w1, state: absent,");
+    let log = world.apply(&confirmed(Scope::Leaving(vec!["w1".into()])));
+    assert_eq!((log.code(), world.cluster.nodes.len()), (None, 1), "{log:?}");
+}
+
+#[test]
+fn without_a_controller_an_unfinished_add_on_is_another_change_than_a_new_machine() {
+    let mut world =
+        world(FILE.replace("hosts:\n", "manifests: [{name: shop, from: shop.yaml, timeout: 1ms}]\nhosts:\n"));
+    assert_eq!(world.apply(&Script::default()).code(), Some("cluster.manifests"));
+    world.file.push_str(WORKER);
+    world.refuses(&confirmed(Scope::Arriving), "cluster.other-changes");
+}
+
+#[test]
+fn an_initialized_node_that_was_not_seen_to_work_is_checked_by_the_next_run() {
+    for script in [Script::default(), confirmed(Scope::Arriving)] {
+        let mut world = with_controller();
+        let calls = world.clone().apply(&script).calls;
+        let check = calls["cp1"].iter().position(|call| call == "function choosePod").unwrap();
+        let log =
+            world.apply(&Script { failing: Some(("cp1".into(), check, Mishap::Refusal)), ..script.clone() });
+        assert_eq!(log.code(), Some("cluster.not-working"));
+        let log = world.apply(&script);
+        assert_eq!(checked(&log), ["cp1"]);
+        assert!(log.code().is_none() && world.cluster.unchecked.is_empty(), "{log:?}");
+    }
 }
