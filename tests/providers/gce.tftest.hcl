@@ -71,7 +71,7 @@ run "three_zones" {
 run "an_empty_zone_keeps_its_subnet_and_calico_needs_no_port" {
   command = plan
   variables {
-    subnets       = { us-central1-b = "172.20.1.0/24" }
+    kept_subnets  = { us-central1-b = "172.20.1.0/24" }
     network_ports = [{ protocol = "tcp", port = 179 }, { protocol = "4" }]
   }
   assert {

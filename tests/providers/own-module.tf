@@ -8,6 +8,11 @@ variable "host_keys" {
 }
 variable "image" { type = string }
 variable "administrator" { default = "" }
+# The script must leave this common name to the module.
+variable "subnets" {
+  type    = list(string)
+  default = []
+}
 variable "token" {
   type      = string
   sensitive = true

@@ -71,7 +71,7 @@ variable "host_keys" {
   default     = {}
 }
 
-variable "subnets" {
+variable "kept_subnets" {
   description = "The subnet of each zone that has had machines."
   type        = map(string)
   default     = {}
@@ -83,7 +83,7 @@ locals {
   ssh_keys = split("\n", trimspace(var.ssh_key))
   region   = one(distinct([for machine in var.machines : machine.region]))
   subnets = merge(
-    var.subnets,
+    var.kept_subnets,
     { for zone, subnets in { for machine in var.machines : machine.zone => machine.subnet... } : zone => one(distinct(subnets)) },
   )
   new = toset(nonsensitive(keys(var.host_keys)))
