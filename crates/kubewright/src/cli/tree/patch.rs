@@ -23,9 +23,13 @@ const ORDER: &[Flag] = &[
 /// Hidden spellings of the subcommands, for scripts and for the service.
 const WAYS_ON: &[Flag] = &[Flag::switch("abort", ""), Flag::switch("continue", "")];
 
-const CONTINUE: Command =
-    Command::run(Task::Node(Node::PatchContinue), "continue", "Resume the patch that has begun", &[EVENT_OUTPUT])
-        .long("Resumes the patch that has begun on this node. Its service does this by itself.");
+const CONTINUE: Command = Command::run(
+    Task::Node(Node::PatchContinue),
+    "continue",
+    "Resume the patch that has begun",
+    &[EVENT_OUTPUT],
+)
+.long("Resumes the patch that has begun on this node. Its service does this by itself.");
 
 const ABORT: Command =
     Command::run(Task::Node(Node::PatchAbort), "abort", "Give up a patch, and uncordon this node", &[EVENT_OUTPUT]).long(
