@@ -68,7 +68,8 @@ impl Explain for PackageError {
             Self::Host(_) | Self::Refresh(_) => return self.inner()?.help(),
             Self::SourceDisabled { remedy, .. } => format!("in that file, {remedy}; then run the command again"),
             Self::NoSource { version, .. } => format!(
-                "add the source, with --repository for a mirror: kubewright node prepare --packages --kubernetes-version {version}"
+                "if the packages come from a mirror, copy its source from another node. Otherwise, add the source: \
+                 kubewright node prepare --packages --kubernetes-version {version}"
             ),
             Self::NoPackage { .. } | Self::OtherManager { .. } => {
                 "upgrade this node from a bundle: kubewright upgrade node --drain --bundle FILE".into()
