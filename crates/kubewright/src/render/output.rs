@@ -5,10 +5,13 @@
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// The first error in writing to standard output.
 static LOST: OnceLock<io::Error> = OnceLock::new();
+/// Whether the cursor stands behind a line of progress, which another thread may have drawn.
+static SHOWS_PROGRESS: Mutex<bool> = Mutex::new(false);
+const ERASE_LINE: &str = "\r\x1b[K";
 
 /// Writes to standard output. An operation matters more than its messages, so it continues if the write fails. The program
 /// checks [`lost`] before it exits.
@@ -18,6 +21,7 @@ pub fn print(text: &str) {
 
 /// Writes to standard output without escaping, so that colours work. Only for text from this program or the kernel.
 pub fn print_as_is(text: &str) {
+    let _progress = erase_progress();
     if let Err(error) = write(&mut io::stdout().lock(), text) {
         // It is not an error if the reader has closed the pipe (`| head`).
         if error.kind() != ErrorKind::BrokenPipe {
@@ -28,12 +32,27 @@ pub fn print_as_is(text: &str) {
 
 /// Writes to standard error. A failed write is ignored.
 pub fn print_error(text: &str) {
-    print_error_as_is(&visible(text));
+    let _progress = erase_progress();
+    let _ = write(&mut io::stderr().lock(), &visible(text));
 }
 
-/// Writes to standard error without escaping, so that the cursor can be moved. Only for text from this program.
-pub fn print_error_as_is(text: &str) {
-    let _ = write(&mut io::stderr().lock(), text);
+/// Writes a line of progress to standard error without escaping, so that the cursor can be moved. Only for text from this program.
+/// Other output erases it, unless it ends with a line break.
+pub fn print_progress(text: &str) {
+    if !text.is_empty() {
+        let mut shows_progress = SHOWS_PROGRESS.lock().unwrap_or_else(PoisonError::into_inner);
+        *shows_progress = !text.ends_with('\n') && text != ERASE_LINE;
+        let _ = write(&mut io::stderr().lock(), text);
+    }
+}
+
+/// No new line of progress is drawn while the result is held.
+fn erase_progress() -> MutexGuard<'static, bool> {
+    let mut shows_progress = SHOWS_PROGRESS.lock().unwrap_or_else(PoisonError::into_inner);
+    if std::mem::take(&mut *shows_progress) {
+        let _ = write(&mut io::stderr().lock(), ERASE_LINE);
+    }
+    shows_progress
 }
 
 /// Escapes control characters other than tabs and line ends. The escapes are those of JSON and YAML, so documents keep their

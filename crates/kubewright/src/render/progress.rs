@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use dev::progress::{MovingLine, Progress, Screen};
 
-use super::output::{print, print_error, print_error_as_is};
+use super::output::{print, print_error, print_progress};
 
 /// Prints each line with the elapsed time.
 pub struct TextProgress {
@@ -36,6 +36,6 @@ impl Progress for TextProgress {
 
     fn advance(&mut self, line: &str) {
         let line = if line.is_empty() { String::new() } else { self.timed(line) };
-        print_error_as_is(&self.moving.replace(&line, Screen::of_standard_error(), Instant::now()));
+        print_progress(&self.moving.replace(&line, Screen::of_standard_error(), Instant::now()));
     }
 }
