@@ -13,7 +13,7 @@ use tar::Archive;
 
 use crate::concurrency::on_thread;
 use crate::evidence::{ImageEvidence, form, join};
-use crate::image_archive::{image_digest, parts, write_image};
+use crate::image_archive::{Part, image_digest, parts, write_image};
 use crate::mirrors::DOCKER_HUB;
 use crate::pinned::Pins;
 use crate::registry::{Manifest, Repository};
@@ -43,6 +43,23 @@ pub struct Image {
     pub proof: Option<(Evidence, Signed)>,
 }
 
+/// An image whose manifest has been verified, and whose layers are still to be downloaded.
+pub struct FoundImage<'a> {
+    /// `registry.k8s.io/pause:3.10.2`
+    pub reference: String,
+    /// `None` if the signature was not checked.
+    pub proof: Option<(Evidence, Signed)>,
+    repository: Repository<'a>,
+    /// The last part of the name, for display.
+    short_name: String,
+    manifest: Vec<u8>,
+    /// The configuration and the layers, each with its file in the cache.
+    blobs: Vec<(Part, PathBuf)>,
+    archive: PathBuf,
+    /// The Kubernetes version that a layer must contain.
+    required_version: Option<String>,
+}
+
 /// Completes a reference as container runtimes do: with a registry, and with either a tag or a digest.
 pub fn full_reference(image: &str) -> String {
     let (tagged, digest) =
@@ -60,16 +77,16 @@ pub fn full_reference(image: &str) -> String {
     )
 }
 
-/// Fetches an image for an architecture. Without `trust`, no signature is checked. `pins` give the expected
-/// digests of tags.
-pub async fn fetch_image(
-    source: &Source<'_>,
+/// Looks up an image for an architecture, and verifies its manifest. Without `trust`, no signature is checked. `pins` give the
+/// expected digests of tags.
+pub async fn find_image<'a>(
+    source: &'a Source<'a>,
     trust: Option<&Trust>,
     pins: &Pins,
     store: &Path,
     reference: &str,
     architecture: &str,
-) -> Result<Image, DownloadError> {
+) -> Result<FoundImage<'a>, DownloadError> {
     let bad = |reason: &str| DownloadError::Form { url: reference.to_owned(), reason: reason.into() };
     let (name, tag) = reference.rsplit_once(':').ok_or_else(|| bad("it has no tag"))?;
     let (name, tag) = reference.split_once('@').unwrap_or((name, tag));
@@ -104,35 +121,50 @@ pub async fn fetch_image(
         bytes = repository.manifest(&digest).await?.content;
         manifest = parsed(&bytes)?;
     }
-    let blobs = store.join("blobs");
-    let downloads = parts(&manifest).into_iter().map(async |part| {
+    let mut blobs = Vec::new();
+    for part in parts(&manifest) {
         // The digest becomes a file name, so validate it.
         let name =
             part.digest.strip_prefix("sha256:").filter(|name| name.bytes().all(|it| it.is_ascii_hexdigit()));
-        let file = blobs.join(name.ok_or_else(|| bad("its manifest names a part without a SHA-256"))?);
-        repository.save(short, &part.digest, part.size, &file).await?;
-        Ok::<_, DownloadError>(file)
-    });
-    let mut files = try_join_all(downloads).await?;
-    if files.len() < 2 {
+        let name = name.ok_or_else(|| bad("its manifest names a part without a SHA-256"))?;
+        let file = store.join("blobs").join(name);
+        blobs.push((part, file));
+    }
+    if blobs.len() < 2 {
         return Err(bad("its manifest lists no layers"));
     }
-    let required_version = (is_doubted && short.starts_with(KUBERNETES)).then(|| tag.to_owned());
-    let archive = store.join(host).join(format!("{path}-{tag}-{architecture}.tar"));
-    let reference = reference.to_owned();
-    on_thread(move || {
-        if let Some(version) = required_version {
-            require_version(&reference, &version, files.get(1..).unwrap_or_default())?;
-        }
-        let sha256 = write_image(&archive, &reference, &bytes, &files)?;
-        Ok(Image {
-            reference,
-            archive: KnownFile { path: archive, sha256 },
-            layers: files.split_off(1),
-            proof,
-        })
+    Ok(FoundImage {
+        reference: reference.to_owned(),
+        proof,
+        repository,
+        short_name: short.to_owned(),
+        manifest: bytes,
+        blobs,
+        archive: store.join(host).join(format!("{path}-{tag}-{architecture}.tar")),
+        required_version: (is_doubted && short.starts_with(KUBERNETES)).then(|| tag.to_owned()),
     })
-    .await
+}
+
+impl FoundImage<'_> {
+    /// Downloads and verifies the layers, and writes the archive.
+    pub async fn download(&self) -> Result<Image, DownloadError> {
+        let downloads = self.blobs.iter().map(async |(part, file)| {
+            self.repository.save(&self.short_name, &part.digest, part.size, file).await?;
+            Ok::<_, DownloadError>(file.clone())
+        });
+        let mut files = try_join_all(downloads).await?;
+        let (reference, proof, archive) = (self.reference.clone(), self.proof.clone(), self.archive.clone());
+        let (manifest, required_version) = (self.manifest.clone(), self.required_version.clone());
+        on_thread(move || {
+            if let Some(version) = required_version {
+                require_version(&reference, &version, files.get(1..).unwrap_or_default())?;
+            }
+            let sha256 = write_image(&archive, &reference, &manifest, &files)?;
+            let archive = KnownFile { path: archive, sha256 };
+            Ok(Image { reference, archive, layers: files.split_off(1), proof })
+        })
+        .await
+    }
 }
 
 /// Refuses an image unless one of its layers contains a program of this version.

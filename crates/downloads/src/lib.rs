@@ -35,7 +35,7 @@ pub use concurrency::TransferQueue;
 pub use containerd::{ContainerdChoice, VerifiedContainerd, fetch_containerd};
 pub use error::DownloadError;
 pub use evidence::{Evidence, Signed};
-pub use image::{Image, fetch_image, full_reference, proven_image};
+pub use image::{FoundImage, Image, find_image, full_reference, proven_image};
 pub use kubernetes::{Program, fetch_program, newest_patch, proven_program};
 pub use mirrors::{BadMirror, Mirrors};
 pub use processors::processors;

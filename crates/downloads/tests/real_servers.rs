@@ -9,7 +9,7 @@ use std::io::Write as _;
 use std::time::Duration;
 
 use downloads::pinned::Pins;
-use downloads::{DownloadError, fetch_image, fetch_program, newest_patch, proven_image, proven_program};
+use downloads::{DownloadError, fetch_program, find_image, newest_patch, proven_image, proven_program};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use host::diagnostic::Diagnostic;
@@ -185,8 +185,9 @@ fn old_releases(stage: &Stage) {
     let image = |tag: &str| {
         let reference = format!("registry.k8s.io/kube-proxy:{tag}");
         let pins = Pins::default();
-        stage
-            .fetch(async |source| fetch_image(source, Some(&trust), &pins, &store, &reference, "amd64").await)
+        stage.fetch(async |source| {
+            find_image(source, Some(&trust), &pins, &store, &reference, "amd64").await?.download().await
+        })
     };
     check(&image("v1.37.4").unwrap_err(), "it is not Kubernetes v1.37.4");
     let proxy = image("v1.37.0").unwrap();
@@ -208,7 +209,9 @@ fn old_images(stage: &Stage) {
     let (pins, wrong) = (pinned(&new), pinned(&old));
     let (store, trust, etcd) = (stage.store("old images"), stage.trust(), "registry.k8s.io/etcd:3.6.8-0");
     let fetch = |trust, pins| {
-        stage.fetch(async |source| fetch_image(source, trust, pins, &store, etcd, "amd64").await)
+        stage.fetch(async |source| {
+            find_image(source, trust, pins, &store, etcd, "amd64").await?.download().await
+        })
     };
     let image = |trust| fetch(trust, &pins);
     stage.server.publish(site.clone());

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use downloads::pinned::Pins;
-use downloads::{DownloadError, Mirrors, Patience, Source, TransferQueue, Trust, fetch_image, fetch_program};
+use downloads::{DownloadError, Mirrors, Patience, Source, TransferQueue, Trust, fetch_program, find_image};
 use server::{Reply, Server, Site};
 use sigstore::{Occasion, Sigstore};
 use site::{IMAGES, PROGRAMS};
@@ -92,7 +92,9 @@ impl Stage {
 
     pub fn pause(&self, trust: &Trust, store: &Path) -> Result<downloads::Image, DownloadError> {
         let pins = Pins::default();
-        self.fetch(async |source| fetch_image(source, Some(trust), &pins, store, PAUSE, "amd64").await)
+        self.fetch(async |source| {
+            find_image(source, Some(trust), &pins, store, PAUSE, "amd64").await?.download().await
+        })
     }
 
     /// The pauses between attempts since the last call.

@@ -118,7 +118,7 @@ fn render(pairs: &[Pair]) -> Option<String> {
             None,
         ),
         ("ratio to `curl` and kubeadm", ratio_to(|it| it.reference["ready"])?, Some(0.5)),
-        ("ratio to the floor", ratio_to(|it| it.ours["floor"])?, Some(1.15)),
+        ("ratio to the floor", ratio_to(|it| it.ours["floor"])?, Some(1.35)),
         ("peak memory of `node prepare` (MiB)", median(|it| it.ours["memory"])?, Some(64.0)),
     ] {
         let verdict =

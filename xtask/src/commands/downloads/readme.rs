@@ -18,6 +18,8 @@ const MIRROR: &str =
     "--mirror $(cat /root/sites/url) --trusted-root /root/sites/trusted_root.json --pins /root/sites/pins";
 const READY: &str = "kubewright network status --wait 5m && kubectl --kubeconfig /etc/kubernetes/admin.conf \
     --namespace kube-system wait --for=condition=Ready pod --all --timeout=300s";
+/// The programs are installed before the last image is verified. This ends with a bare machine again.
+const DAMAGED_LAYER: &str = include_str!("damaged_layer.sh");
 
 /// Runs the lines with `program`. The publisher serves `sites`, but not the images of Flannel, which are imported.
 pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Path) -> Result<(), Error> {
@@ -27,6 +29,9 @@ pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Pa
     machine.copy_in(program, "/usr/local/bin/kubewright", 0o755)?;
     serve(machine, sites, "")?;
     let prepare = format!("SSL_CERT_FILE=/root/sites/ca.pem {PREPARE} {MIRROR}");
+    machine.write_file("/root/damaged-layer", DAMAGED_LAYER.as_bytes(), 0o644)?;
+    let interrupted = format!("bash /root/damaged-layer env {prepare}");
+    step(progress, machine, "a damaged image is not imported, and a second run finishes", &interrupted)?;
     step(progress, machine, PREPARE, &prepare)?;
     let advised = format!("{PREPARE} --kubernetes-version {}", set.version);
     let repair = format!(

@@ -4,6 +4,7 @@ mod additions;
 mod at_hand;
 mod containerd;
 mod downloader;
+mod early_start;
 pub(super) mod published;
 mod signatures;
 mod source_choice;
@@ -31,6 +32,7 @@ use serde_json::json;
 use additions::Additions;
 pub use at_hand::version_at_hand;
 pub use containerd::fetch_runtime;
+pub use early_start::prepare_while_downloading;
 use published::{News, Published, Wanted};
 use wanted_release::WantedRelease;
 

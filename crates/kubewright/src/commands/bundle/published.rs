@@ -1,24 +1,21 @@
 //! Downloads and verifies the contents of a bundle as the projects publish them.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod images;
+
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bundle::{Content, ROOT, windows};
-use cluster::api::v1beta4::ClusterConfiguration;
 use cluster::api::version::KubernetesVersion;
 use downloads::pinned::{self, CNI_PLUGINS, OF_WINDOWS, RUNC};
 use downloads::{
-    DownloadError, Evidence, Image, KnownFile, Patience, Program, Signed, Source, Store, Trust, fetch_image,
-    fetch_program, newest_patch, unpack,
+    DownloadError, Evidence, Image, KnownFile, Patience, Program, Signed, Source, Store, Trust,
+    fetch_program, newest_patch,
 };
-use futures_util::future::{try_join_all, try_join3};
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::future::{try_join, try_join_all, try_join3};
 use host::facts::architecture;
 use jiff::Timestamp;
-use kubeadm::Context;
-use kubeadm::config::settings::Flags as Settings;
-use kubeadm::images::{ImagesRequest, list};
 use upstream::containerd::ContainerdVersion;
 use upstream::node_files::{CNI_DIRECTORY, NodeContent, NodeFile, NodePrograms, node_files};
 
@@ -27,23 +24,22 @@ use super::downloader::Downloader;
 use super::unproven::Advice;
 use super::wanted_release::WantedRelease;
 use super::{containerd, image_archive, usage};
+use images::ReleaseImages;
 
 /// The directory for the signatures of the files, which is installed on every node.
 pub(super) const SIGNED: &str = "usr/share/kubewright/signed";
-/// The etcd tools that are extracted from the etcd image.
-const ETCD_PROGRAMS: [&str; 2] = ["usr/local/bin/etcdctl", "usr/local/bin/etcdutl"];
 /// The limits for the first request, which quickly shows whether any server is reachable.
 const FIRST_ANSWER: Patience = Patience { answer: Duration::from_secs(5), attempts: 2, ..Patience::USUAL };
 /// The server that names the newest release.
 const KUBERNETES: &str = "dl.k8s.io";
-/// At most this many images are looked up and downloaded at once.
-const PARALLEL_IMAGES: usize = 8;
 
 /// A release that has been downloaded.
 pub struct Published {
     pub version: String,
     pub programs: NodePrograms,
     pub images: Vec<Image>,
+    /// The `pause` image, from which Pod sandboxes are created.
+    pub sandbox_image: String,
     /// The SHA-256 of each program when it was verified.
     pub(super) digests: BTreeMap<PathBuf, String>,
     /// The signatures, by the name of the program or image.
@@ -66,7 +62,7 @@ pub struct News {
 impl Published {
     /// Returns the files for a bundle, each with its verified digest, so that a file changed since then is rejected.
     pub(super) fn contents(&self) -> Result<Vec<Content>, Failure> {
-        let mut files = node_files(&self.programs, self.sandbox_image());
+        let mut files = node_files(&self.programs, &self.sandbox_image);
         let further = self.digests.keys().filter_map(|program| {
             let name = program.strip_prefix(&self.programs.cni_plugins).ok()?;
             let path = format!("{CNI_DIRECTORY}/{}", name.display());
@@ -77,10 +73,7 @@ impl Published {
         });
         files.extend(further.collect::<Vec<_>>());
         let mut contents: Vec<_> = files.into_iter().map(|file| self.content(file)).collect();
-        contents.extend(self.images.iter().map(|image| {
-            let KnownFile { path, sha256 } = image.archive.clone();
-            image_archive(&image.reference, bundle::Source::Verified { path, sha256 })
-        }));
+        contents.extend(self.images.iter().map(content_of_image));
         contents.extend(self.signatures()?);
         Ok(contents)
     }
@@ -106,12 +99,19 @@ impl Published {
         };
         Content { path: format!("{ROOT}{path}"), mode, source }
     }
+}
 
-    /// Returns the `pause` image, from which Pod sandboxes are created.
-    pub fn sandbox_image(&self) -> &str {
-        let pause = self.images.iter().find(|image| image.reference.contains("/pause:"));
-        pause.map_or("", |image| image.reference.as_str())
-    }
+/// Returns the archive of an image as a file for a bundle, with its verified digest.
+pub(super) fn content_of_image(image: &Image) -> Content {
+    let KnownFile { path, sha256 } = image.archive.clone();
+    image_archive(&image.reference, bundle::Source::Verified { path, sha256 })
+}
+
+/// A part of a release that has been verified, while other parts may still be on their way.
+pub(super) enum Arrival<'a> {
+    /// The release without its images. All signatures have been verified, also those of the images.
+    Programs(&'a Published),
+    Image(&'a Image),
 }
 
 /// What to download.
@@ -137,8 +137,17 @@ impl<'a> Wanted<'a> {
 
 /// Downloads a release. Cached files are reused. The inner `Err` means that no server was reached.
 pub fn fetch(command: &Command<'_>, wanted: Wanted<'_>) -> Result<Result<Published, DownloadError>, Failure> {
+    fetch_in_parts(command, wanted, &|_| Ok(()))
+}
+
+/// Like [`fetch`], and hands each part to `on_arrival` as soon as it is verified.
+pub(super) fn fetch_in_parts(
+    command: &Command<'_>,
+    wanted: Wanted<'_>,
+    on_arrival: &dyn Fn(Arrival<'_>) -> Result<(), Failure>,
+) -> Result<Result<Published, DownloadError>, Failure> {
     let release = WantedRelease::parse(wanted.version)?;
-    Downloader::run(command, async |downloader| fetch_by(downloader, release, wanted).await)
+    Downloader::run(command, async |downloader| fetch_by(downloader, release, wanted, on_arrival).await)
 }
 
 /// Downloads these Kubernetes programs for Windows, and what Windows nodes need of other projects. There are no images.
@@ -155,6 +164,7 @@ async fn fetch_by(
     downloader: &Downloader<'_>,
     release: WantedRelease,
     wanted: Wanted<'_>,
+    on_arrival: &dyn Fn(Arrival<'_>) -> Result<(), Failure>,
 ) -> Result<Result<Published, DownloadError>, Failure> {
     let source = &downloader.source;
     let mut newest = newest_patch(&Source { patience: FIRST_ANSWER, ..*source }, &release.minor).await;
@@ -175,21 +185,18 @@ async fn fetch_by(
     (downloader.tell)(&format!("downloading Kubernetes {version} for {}", wanted.architecture));
     let store = downloader.open_store()?;
     let advice = Advice { version: &version, newest: newest.as_deref(), mirrors: source.mirrors };
-    let all = All { downloader, store: store.root(), advice };
-    let Fetched { programs, digests, images, evidence, signed } =
-        all.fetch(Wanted { version: &version, ..wanted }).await?;
-    let mirror = source.mirrors.instead_of(KUBERNETES).map(str::to_owned);
-    let news = signed.map(|signed| News { signed: signed.at, newest, mirror });
-    Ok(Ok(Published { version, programs, images, digests, evidence, news, _store: store }))
-}
-
-/// The downloaded files and their signatures.
-struct Fetched {
-    programs: NodePrograms,
-    digests: BTreeMap<PathBuf, String>,
-    images: Vec<Image>,
-    evidence: Vec<(String, Evidence)>,
-    signed: Option<Signed>,
+    let wanted = Wanted { version: &version, ..wanted };
+    let cache = store.root().to_owned();
+    let all = All { downloader, store: &cache, advice };
+    let on_image = |image: &Image| on_arrival(Arrival::Image(image));
+    let images = ReleaseImages::new(&all, wanted, &on_image);
+    let programs = async {
+        let (published, etcd) = all.programs(wanted, &images, store).await?;
+        on_arrival(Arrival::Programs(&published))?;
+        Ok((published, etcd))
+    };
+    let ((published, etcd), others) = try_join(programs, images.download_others()).await?;
+    Ok(Ok(Published { images: etcd.into_iter().chain(others).collect(), ..published }))
 }
 
 struct All<'a> {
@@ -199,10 +206,16 @@ struct All<'a> {
 }
 
 impl All<'_> {
-    async fn fetch(&self, wanted: Wanted<'_>) -> Result<Fetched, Failure> {
+    /// Returns the release without its images, and the image of etcd, from which two of the programs come.
+    async fn programs(
+        &self,
+        wanted: Wanted<'_>,
+        images: &ReleaseImages<'_>,
+        store: Store,
+    ) -> Result<(Published, Option<Image>), Failure> {
         let programs = try_join_all(wanted.programs.iter().map(|name| self.program(name, wanted)));
-        let (programs, others, (images, etcd)) =
-            try_join3(programs, self.other_projects(wanted), self.images(wanted)).await?;
+        let (programs, others, (etcd_image, etcd)) =
+            try_join3(programs, self.other_projects(wanted), images.download_etcd()).await?;
         let mut evidence = Vec::new();
         let mut signed = None;
         let mut kubernetes = Vec::new();
@@ -224,12 +237,24 @@ impl All<'_> {
             etcd: directory(&etcd),
             cni_plugins: directory(&cni_plugins),
         };
-        for image in &images {
-            let name =
-                image.reference.rsplit('/').next().and_then(|name| name.split(':').next()).map(str::to_owned);
-            evidence.extend(name.zip(image.proof.as_ref().map(|(proof, _)| proof.clone())));
+        let mut sandbox_image = String::new();
+        for image in images.find().await? {
+            let name = image.reference.rsplit('/').next().and_then(|name| name.split(':').next());
+            if sandbox_image.is_empty() && name == Some("pause") {
+                sandbox_image.clone_from(&image.reference);
+            }
+            evidence
+                .extend(name.map(str::to_owned).zip(image.proof.as_ref().map(|(proof, _)| proof.clone())));
         }
-        Ok(Fetched { programs, digests, images, evidence, signed })
+        let news = signed.map(|signed| News {
+            signed: signed.at,
+            newest: self.advice.newest.map(str::to_owned),
+            mirror: self.advice.mirrors.instead_of(KUBERNETES).map(str::to_owned),
+        });
+        let (version, images) = (wanted.version.to_owned(), Vec::new());
+        let published =
+            Published { version, programs, images, sandbox_image, digests, evidence, news, _store: store };
+        Ok((published, etcd_image))
     }
 
     fn trust(&self) -> Option<&Trust> {
@@ -260,61 +285,6 @@ impl All<'_> {
             containerd::for_bundle(self.downloader, self.store, wanted.containerd, wanted.architecture);
         let (containerd, runc, plugins) = try_join3(containerd, fetch(&RUNC), fetch(&CNI_PLUGINS)).await?;
         Ok(vec![containerd, runc, plugins])
-    }
-
-    /// All images, and the tools from the image of etcd.
-    async fn images(&self, wanted: Wanted<'_>) -> Result<(Vec<Image>, Vec<KnownFile>), Failure> {
-        if wanted.architecture == windows::ARCHITECTURE {
-            return Ok(Default::default());
-        }
-        let Downloader { source, pins, tell, .. } = self.downloader;
-        let own = self.references(wanted.version).await?;
-        let unsigned: BTreeSet<&str> =
-            wanted.unsigned.iter().copied().filter(|it| own.iter().all(|own| own != it)).collect();
-        let references =
-            own.iter().map(|it| (it.as_str(), true)).chain(unsigned.into_iter().map(|it| (it, false)));
-        let downloads = references.map(async |(reference, is_own)| {
-            let trust = self.trust().filter(|_| is_own);
-            let fetched = fetch_image(source, trust, pins, self.store, reference, wanted.architecture).await;
-            let image = fetched.map_err(|e| self.advice.explain(&e))?;
-            tell(&format!("{reference} {}", proof(image.proof.as_ref())));
-            let tools = if is_own && reference.contains("/etcd:") {
-                etcd_programs(&image).await?
-            } else {
-                Vec::new()
-            };
-            Ok::<_, Failure>((image, tools))
-        });
-        let (images, tools): (_, Vec<_>) =
-            stream::iter(downloads).buffered(PARALLEL_IMAGES).try_collect().await?;
-        Ok((images, tools.concat()))
-    }
-
-    /// The images that `init` needs for this version.
-    async fn references(&self, version: &str) -> Result<Vec<String>, Failure> {
-        let cluster = ClusterConfiguration { kubernetes_version: version.to_owned(), ..Default::default() };
-        let flags = Settings { cluster, ..Settings::default() };
-        let context = self.downloader.context;
-        let context = Context { release: context.release_for(version), ..context };
-        list(context, ImagesRequest { config: None, flags }).await.map_err(|e| Failure::of(&e))
-    }
-}
-
-async fn etcd_programs(etcd: &Image) -> Result<Vec<KnownFile>, Failure> {
-    let directory = etcd.archive.path.with_extension("programs");
-    let (mut missing, mut programs) = (ETCD_PROGRAMS.to_vec(), Vec::new());
-    for layer in etcd.layers.iter().rev() {
-        for (name, program) in unpack(layer, &missing, &directory).await.map_err(|e| Failure::of(&e))? {
-            missing.retain(|missing| *missing != name);
-            programs.push(program);
-        }
-    }
-    match missing[..] {
-        [] => Ok(programs),
-        [name, ..] => {
-            let reason = format!("it has no {name}");
-            Err(Failure::of(&DownloadError::Form { url: etcd.reference.clone(), reason }))
-        }
     }
 }
 
@@ -360,6 +330,7 @@ mod tests {
             version: "v1.37.0".into(),
             programs,
             images: vec![image],
+            sandbox_image: "registry.k8s.io/pause:3.10.2".into(),
             digests: [(kubelet.path.clone(), kubelet.sha256.clone())].into(),
             evidence: Vec::new(),
             news: None,

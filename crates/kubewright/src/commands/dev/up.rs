@@ -100,7 +100,7 @@ fn parts(command: &Command<'_>, cache: &Path, named: &str) -> Result<(ComponentS
                     cache,
                     &name,
                     &found.programs,
-                    found.sandbox_image(),
+                    &found.sandbox_image,
                     &mut *progress,
                 );
                 let image = |image: &downloads::Image| Image {

@@ -2,14 +2,15 @@
 
 mod http_proxy;
 
+use std::iter;
 use std::path::PathBuf;
 
 use cluster::api::http_proxy::HttpProxySetting;
 use host::Code;
 use kubeadm::{Context, Event};
 use lifecycle::machine::prepare::{
-    Obstacle, Preparation, PrepareOutcome, PrepareRequest, Prepared, Repository, ServiceRoute, Source,
-    is_in_use, prepare,
+    LateImages, Obstacle, Preparation, PrepareOutcome, PrepareRequest, Prepared, Repository, ServiceRoute,
+    Source, is_bare, is_in_use, prepare,
 };
 use serde_json::{Value, json};
 
@@ -39,8 +40,8 @@ fn run_with(command: &Command<'_>, http_proxy: Option<HttpProxySetting>) -> Resu
     let given = |name: Name<str>| Some(flags.string(name).to_owned()).filter(|value| !value.is_empty());
     // Validate `--bin-dir` first, so that nothing is downloaded for an invalid command line.
     let programs = programs(flags.string(names::BIN_DIR))?;
-    let request = PrepareRequest {
-        source: source(command)?,
+    let request = |source| PrepareRequest {
+        source,
         // A download has the newest containerd, so the same command line may bring another one tomorrow.
         keeps_runtime: given(names::BUNDLE).is_none(),
         programs,
@@ -54,8 +55,9 @@ fn run_with(command: &Command<'_>, http_proxy: Option<HttpProxySetting>) -> Resu
             .map(|interface| ServiceRoute { interface, range: flags.string(names::SERVICE_CIDR).to_owned() }),
         dry_run: flags.bool(names::DRY_RUN),
     };
-    let PrepareOutcome { preparation, obstacles } =
-        wait(prepare(command.context, &request))?.map_err(|e| Failure::of(&e))?;
+    let PrepareOutcome { preparation, obstacles } = with_source(command, |source, late_images| {
+        wait(prepare(command.context, &request(source), late_images))?.map_err(|e| Failure::of(&e))
+    })?;
     let left = json!(obstacles.iter().map(of_obstacle).collect::<Vec<_>>());
     // The work is done, so a failed read changes only the advice.
     let verdict = if is_in_use(command.context.host).unwrap_or(false) { verdict_in_cluster } else { verdict };
@@ -142,8 +144,11 @@ pub(super) fn of_obstacle(obstacle: &Obstacle) -> Value {
     json!({ "message": message, "help": help, "flags": flags, "sparesWorkers": spares_workers })
 }
 
-/// Where programs come from: a bundle, packages, or the servers of the projects.
-fn source(command: &Command<'_>) -> Result<Source, Failure> {
+/// Calls `prepare` with the source of the programs: a bundle, packages, or the servers of the projects.
+fn with_source(
+    command: &Command<'_>,
+    prepare: impl FnOnce(Source, LateImages<'_>) -> Result<PrepareOutcome, Failure>,
+) -> Result<PrepareOutcome, Failure> {
     let flags = &command.invocation.flags;
     let path = flags.string(names::BUNDLE);
     if flags.bool(names::PACKAGES) {
@@ -155,7 +160,7 @@ fn source(command: &Command<'_>) -> Result<Source, Failure> {
                 ));
             }
         }
-        return Ok(Source::Packages(repository(command)));
+        return prepare(Source::Packages(repository(command)), &mut iter::empty());
     }
     let given = OF_PACKAGES.into_iter().find(|name| flags.changed(*name)).map(Name::text);
     if let Some(name) = given.or(flags.bool(names::CRICTL).then_some("crictl")) {
@@ -169,11 +174,16 @@ fn source(command: &Command<'_>) -> Result<Source, Failure> {
             "--kubernetes-version has no effect with --bundle; the host gets the bundle's version",
         ));
     }
+    let wanted = Wanted::here(flags.string(names::KUBERNETES_VERSION), &PROGRAMS);
+    let is_bare = || is_bare(command.context.host).map_err(|e| Failure::of(&e));
     let (path, pin) = match path {
-        "" => bundle::fetch(command, Wanted::here(flags.string(names::KUBERNETES_VERSION), &PROGRAMS))?,
+        "" if !flags.bool(names::DRY_RUN) && is_bare()? => {
+            return bundle::prepare_while_downloading(command, wanted, prepare);
+        }
+        "" => bundle::fetch(command, wanted)?,
         path => (path.into(), bundle::pin(flags)?),
     };
-    Ok(Source::Bundle { path, pin })
+    prepare(Source::Bundle { path, pin }, &mut iter::empty())
 }
 
 fn repository(command: &Command<'_>) -> Repository {

@@ -48,14 +48,16 @@ use kubeadm::situation::{Operation, Permit};
 pub use obstacles::Obstacle;
 use plan::Asked;
 pub use route::ServiceRoute;
-pub use source::Source;
 use source::Supply;
+pub use source::{LateImages, Source};
 use step::Step;
 
 /// Files that show that a machine is a node. The last one belongs to workers set up without kubeadm.
 const OF_NODES: [&str; 3] = [KUBELET_KUBECONFIG, API_SERVER_MANIFEST, OF_HARD_WAY];
 /// The standard directories for programs and their units.
 const PROGRAMS: [&str; 3] = ["/usr", "/opt", "/etc/systemd/system"];
+const LACKS_IMAGES: &str = "the programs are installed, but images are missing; repeat the command to finish, or undo it with \
+                            kubewright node unprepare";
 
 /// Returns a predicate for the files that `node prepare` wrote. If the record is unreadable, no file matches.
 pub(crate) fn written_files(context: Context<'_>) -> impl Fn(&Path) -> bool + use<> {
@@ -117,8 +119,12 @@ pub enum Preparation<T> {
 }
 
 /// Prepares this machine, then checks whether it can become a node. A second run does only what is left.
-pub async fn prepare(context: Context<'_>, request: &PrepareRequest) -> Result<PrepareOutcome, PrepareError> {
-    let preparation = carry_out(context, request).await?;
+pub async fn prepare(
+    context: Context<'_>,
+    request: &PrepareRequest,
+    late_images: LateImages<'_>,
+) -> Result<PrepareOutcome, PrepareError> {
+    let preparation = carry_out(context, request, late_images).await?;
     let is_over = preparation != Preparation::DryRun && sign_of_use(context.host)?.is_none();
     let obstacles = if is_over { obstacles::find(context).await } else { Vec::new() };
     Ok(PrepareOutcome { preparation, obstacles })
@@ -127,6 +133,7 @@ pub async fn prepare(context: Context<'_>, request: &PrepareRequest) -> Result<P
 async fn carry_out(
     context: Context<'_>,
     request: &PrepareRequest,
+    late_images: LateImages<'_>,
 ) -> Result<Preparation<Prepared>, PrepareError> {
     let host = context.host;
     let supply =
@@ -196,7 +203,8 @@ async fn carry_out(
     let _permit = Permit::on_host(context, Operation::NodePrepare)?;
     let mut earlier = earlier.unwrap_or_default();
     let identity = facts.identity.clone();
-    if proxy_steps.is_empty() && steps.is_empty() && images.is_empty() {
+    let mut late_images = late_images.peekable();
+    if proxy_steps.is_empty() && steps.is_empty() && images.is_empty() && late_images.peek().is_none() {
         warn(proxy.as_ref().and_then(ProxyPlan::warning));
         Note::Preparing.of(context).remove(host)?;
         return Ok(Preparation::NothingToDo);
@@ -218,6 +226,11 @@ async fn carry_out(
         warn(proxy.warning());
     }
     import_archives(context, &images)?;
+    for bundle in late_images {
+        let (path, pin) = bundle.inspect_err(|_| warn(Some(LACKS_IMAGES.into())))?;
+        let supply = Supply::open(context, &Source::Bundle { path, pin }, Layout::default()).await?;
+        import_archives(context, &supply.images(host, &facts).await)?;
+    }
     Note::Preparing.of(context).remove(host)?;
     Ok(Preparation::Done(Prepared { version: supply.version().to_owned(), identity }))
 }
@@ -225,6 +238,11 @@ async fn carry_out(
 /// Whether this machine is a node, or runs an etcd member.
 pub fn is_in_use(host: &dyn Observe) -> Result<bool, HostError> {
     Ok(sign_of_use(host)?.is_some())
+}
+
+/// Whether this machine runs no container runtime and belongs to no cluster. Nothing then suffers from a preparation that stops halfway.
+pub fn is_bare(host: &dyn Observe) -> Result<bool, HostError> {
+    Ok(cri::endpoint::listening(host).is_empty() && !is_in_use(host)?)
 }
 
 /// Undoes `node prepare`. Returns the paths that were left alone: files of packages, and what is no longer a regular file.

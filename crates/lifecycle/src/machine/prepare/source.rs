@@ -25,6 +25,9 @@ pub enum Source {
     Packages(Repository),
 }
 
+/// The bundles with the images of a download that is still running, each with its pin. Asking for the next one waits for it.
+pub type LateImages<'a> = &'a mut dyn Iterator<Item = Result<(PathBuf, Pin), PrepareError>>;
+
 /// A [`Source`] that has been opened and verified.
 pub(super) enum Supply {
     Bundle(Arc<Package>),
