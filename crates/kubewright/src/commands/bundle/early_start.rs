@@ -4,7 +4,7 @@
 
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, channel};
-use std::{io, iter, panic, thread};
+use std::{fs, io, iter, panic, thread};
 
 use bundle::{BundleError, Content};
 use kubeadm::actions::bundled::Pin;
@@ -43,38 +43,48 @@ pub fn prepare_while_downloading<T>(
         _ = image_sender.send(ImageMessage::End);
         Ok::<_, Failure>(published)
     };
-    thread::scope(|scope| {
+    let Wanted { architecture, .. } = wanted;
+    let path_of_programs = directory.join("programs.bundle");
+    let mut late_images = ImageBundles::new(images, directory.join("images.bundle"), architecture);
+    let (prepared, downloaded) = thread::scope(|scope| {
         let download = scope.spawn(download);
         let prepared = programs.recv().ok().map(|(version, mut contents)| {
-            let Wanted { architecture, .. } = wanted;
             contents.extend(itself());
-            let path = directory.join(format!("programs-{version}-{architecture}.bundle"));
-            let pin = Pin::Digest(write(&path, &version, architecture, Ok(contents))?);
-            let mut late = ImageBundles::new(images, directory.join("last-images.bundle"), architecture);
-            prepare(Source::Bundle { path, pin }, &mut late)
+            let pin = Pin::Digest(write(&path_of_programs, &version, architecture, Ok(contents))?);
+            prepare(Source::Bundle { path: path_of_programs.clone(), pin }, &mut late_images)
         });
-        // Until here, the download holds the lock of the cache. Its error is the reason why `prepare` has missed images.
-        download.join().unwrap_or_else(|reason| panic::resume_unwind(reason))?;
-        prepared.unwrap_or_else(|| Err(Failure::runtime(io::Error::other("the download has no programs"))))
-    })
+        (prepared, download.join().unwrap_or_else(|reason| panic::resume_unwind(reason)))
+    });
+    for path in [&path_of_programs, &late_images.path] {
+        #[allow(clippy::disallowed_methods, reason = "it is a file of the cache, and may as well stay")]
+        let _ = fs::remove_file(path);
+    }
+    match prepared {
+        Some(prepared) if !late_images.has_download_failed => prepared,
+        _ => downloaded.and(Err(Failure::runtime(io::Error::other("the download has ended early")))),
+    }
 }
 
 /// Waits for further images, and writes all that have arrived into a bundle. Each bundle replaces the one before it.
 struct ImageBundles<'a> {
     /// `None` after the last image.
     messages: Option<Receiver<ImageMessage>>,
+    has_download_failed: bool,
     path: PathBuf,
     architecture: &'a str,
 }
 
 impl<'a> ImageBundles<'a> {
     fn new(messages: Receiver<ImageMessage>, path: PathBuf, architecture: &'a str) -> Self {
-        Self { messages: Some(messages), path, architecture }
+        Self { messages: Some(messages), has_download_failed: false, path, architecture }
     }
 
     fn write_next(&mut self) -> Result<Option<Pin>, BundleError> {
         let Some(messages) = self.messages.take() else { return Ok(None) };
-        let first = messages.recv().map_err(|_| io::Error::other("the download of its images has failed"))?;
+        let Ok(first) = messages.recv() else {
+            self.has_download_failed = true;
+            return Err(io::Error::other("the download of its images has failed").into());
+        };
         let (mut images, mut is_last) = (Vec::new(), false);
         for message in iter::once(first).chain(messages.try_iter()) {
             match message {
@@ -138,6 +148,7 @@ mod tests {
             drop(sender);
             assert_eq!(next_images(&mut bundles), ["coredns:3"]);
             assert_eq!(bundles.next().map(|it| it.is_err()), (!is_complete).then_some(true));
+            assert_eq!(bundles.has_download_failed, !is_complete);
         }
     }
 }
