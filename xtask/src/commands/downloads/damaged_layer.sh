@@ -1,6 +1,7 @@
 # The server stalls at the layer of kube-proxy, and then sends a damaged one. The arguments are the command that downloads from it.
 set -euxo pipefail
 cd /root
+trap 'cat printed >&2' EXIT
 has_image() { ctr --namespace k8s.io images list --quiet | grep "/$1:"; }
 layer=$(echo sites/images/kube-proxy/*/layer)
 mv "$layer" whole-layer
@@ -13,7 +14,7 @@ mkfifo "$layer"
 until has_image kube-scheduler; do kill -0 $!; sleep 1; done
 mv damaged-layer "$layer"
 if wait $!; then exit 1; fi
-cat printed
+grep 'was refused: its SHA-256' printed
 grep 'the programs are installed, but images are missing' printed
 if has_image kube-proxy; then exit 1; fi
 kubewright node check --ignore-preflight-errors SystemVerification >checked 2>&1 || true
@@ -22,5 +23,6 @@ grep 'has not finished' checked
 mv whole-layer "$layer"
 "$@"
 has_image kube-proxy
+test ! -e .cache/kubewright/downloads/programs.bundle
 kubewright node unprepare
 rm -r .cache/kubewright

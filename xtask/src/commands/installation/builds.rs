@@ -18,6 +18,11 @@ const CLUSTER: &str = "clone";
 /// Installs the binary from this repository's URL into `place`.
 pub fn from_git_url(_: &Lab, place: &Path) -> Result<PathBuf, Error> {
     let mut install = shell(&INSTALL.replace("URL", r#""file://$0""#), place);
+    // Cargo gives xtask the variables of this checkout's `.cargo/config.toml`, which such a user does not have.
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("AWS_LC_SYS_"))
+    {
+        install.env_remove(name);
+    }
     answer(install.arg(in_tree(".")).env("CARGO_INSTALL_ROOT", place))?;
     Ok(place.join("bin/kubewright"))
 }

@@ -203,6 +203,7 @@ impl Installation<'_> {
         )?;
         self.step(first, "both nodes are Ready", READY)?;
         let as_kubeadm = format!("cd /root && {} && rm kubeadm", AS_KUBEADM.join(" && "));
+        let as_kubeadm = as_kubeadm.replace("/usr/bin/kubewright", "$(command -v kubewright)");
         self.step(first, "it is called as kubeadm", &as_kubeadm)?;
         for (machine, before) in [first, second].into_iter().zip(&before).rev() {
             self.step(machine, "undo", "kubewright undo --force")?;
