@@ -170,13 +170,14 @@ pub fn has_part_passed(campaign: &str, beginning: &str) -> Result<Option<bool>, 
     Ok(Some(Record::of(campaign)?.parts.iter().any(|it| it.arguments == *part && it.has_passed())))
 }
 
-/// Records how a part has ended. A campaign that has passed whole replaces its earlier samples.
+/// Records how a part has ended. A campaign that has passed whole replaces its earlier samples, but not the check of a release.
 fn add(record: &mut Record, part: Part, plan: &Plan) {
     let (planned, is_sample) = (plan.planned(), part.sample);
     record.parts.retain(|it| it.arguments != part.arguments && planned.contains(&it.arguments));
     record.parts.push(part);
     if due(plan, Selection::Whole, record, |_| true).is_empty() {
-        record.parts.retain(|it| is_sample || !it.sample);
+        let of_release = plan.parts(Selection::Release);
+        record.parts.retain(|it| is_sample || !it.sample || of_release.contains(&it.arguments));
     }
 }
 
@@ -288,10 +289,11 @@ mod tests {
 
     #[test]
     fn a_whole_campaign_replaces_earlier_samples_only() {
-        let (plan, mut record) = (toml::from_str("parts = ['a']\nshort = ['s']").unwrap(), Record::default());
+        let (plan, mut record) =
+            (toml::from_str("parts = ['a']\nshort = ['s']\nrelease = { r = 1 }").unwrap(), Record::default());
         let mut after = |arguments: &str, passed| {
             let part =
-                Part { arguments: arguments.into(), sample: arguments == "s", passed, ..Part::default() };
+                Part { arguments: arguments.into(), sample: arguments != "a", passed, ..Part::default() };
             add(&mut record, part, &plan);
             record.parts.iter().map(|it| it.arguments.as_str()).collect::<String>()
         };
@@ -299,5 +301,7 @@ mod tests {
         assert_eq!(after("a", false), "sa");
         assert_eq!(after("a", true), "a");
         assert_eq!(after("s", false), "as");
+        assert_eq!(after("r", true), "asr");
+        assert_eq!(after("a", true), "ra");
     }
 }
