@@ -29,8 +29,8 @@ pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Pa
     machine.copy_in(program, "/usr/local/bin/kubewright", 0o755)?;
     serve(machine, sites, "")?;
     let prepare = format!("SSL_CERT_FILE=/root/sites/ca.pem {PREPARE} {MIRROR}");
-    machine.write_file("/root/damaged-layer", DAMAGED_LAYER.as_bytes(), 0o644)?;
-    let interrupted = format!("bash /root/damaged-layer env {prepare}");
+    machine.write_file("/root/damaged_layer.sh", DAMAGED_LAYER.as_bytes(), 0o644)?;
+    let interrupted = format!("bash /root/damaged_layer.sh env {prepare}");
     step(progress, machine, "a damaged image is not imported, and a second run finishes", &interrupted)?;
     step(progress, machine, PREPARE, &prepare)?;
     let advised = format!("{PREPARE} --kubernetes-version {}", set.version);
