@@ -125,7 +125,7 @@ ask_endpoint() {
 }
 
 # The first step of the guide.
-new_key() { (umask 077; set -C; kubewright certs certificate-key >"$1"); }
+new_key() { (set -C; kubewright certs certificate-key >"$1"); }
 key_fingerprint() { kubewright etcd snapshot list --key-file "$1" -o 'jsonpath={.keyFingerprint}'; }
 # schedule_sftp KEY [FLAGS]: to the server of `storage sftp` on cp2.
 schedule_sftp() {

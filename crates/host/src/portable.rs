@@ -4,6 +4,7 @@
 use std::ffi::OsString;
 use std::fs::{self, Metadata, Permissions};
 use std::io;
+use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -36,6 +37,16 @@ pub fn is_executable(file: &Metadata) -> bool {
 #[allow(clippy::disallowed_methods, reason = "the file belongs to no node")]
 pub fn make_executable(path: &Path) -> io::Result<()> {
     fs::set_permissions(path, Permissions::from_mode(0o755))
+}
+
+/// Sets the mode of standard output to 0600, if it is a regular file that others have access to.
+pub fn make_stdout_private() -> io::Result<()> {
+    let file = fs::File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    let found = file.metadata()?;
+    if found.is_file() && found.permissions().mode() & 0o077 != 0 {
+        file.set_permissions(Permissions::from_mode(0o600))?;
+    }
+    Ok(())
 }
 
 /// The real user ID of this process.

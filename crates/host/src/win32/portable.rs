@@ -53,6 +53,11 @@ pub fn make_executable(_: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Does nothing: a file on Windows has no mode, and inherits the access list of its directory.
+pub fn make_stdout_private() -> io::Result<()> {
+    Ok(())
+}
+
 /// 0 if this process has the rights of an administrator.
 pub fn user_id() -> u32 {
     if process::is_elevated() { 0 } else { ORDINARY_USER }

@@ -77,6 +77,10 @@ pub enum Difference {
     /// - kubewright: fails if the output of any command is lost
     /// - why: a script must not continue with half a file
     NoticesLostOutput,
+    /// - kubeadm: prints keys and tokens into a redirected file whatever its mode, and `config migrate` writes a file with the mode 0644
+    /// - kubewright: gives such a file the mode 0600
+    /// - why: with the usual umask, every user of the machine could read it
+    KeepsOutputPrivate,
     /// - kubeadm: shows the version of kubeadm
     /// - kubewright: also shows the version of Kubewright, and its components with `--sbom`
     /// - why: one version of Kubewright acts as several kubeadm releases

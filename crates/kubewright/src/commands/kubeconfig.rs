@@ -34,7 +34,7 @@ fn run_user(command: &Command<'_>) -> Result<(), Failure> {
     };
     let kubeconfig = wait(user_kubeconfig(command.context, &request))?.map_err(|e| Failure::of(&e))?;
     // kubeadm's output ends with an empty line.
-    render::print(&format!("{}\n", kubeconfig.render()));
+    command.print_secret(&format!("{}\n", kubeconfig.render()));
     Ok(())
 }
 

@@ -227,6 +227,12 @@ impl Command<'_> {
         }
     }
 
+    /// Prints text that has a key or a token.
+    pub fn print_secret(&self, text: &str) {
+        render::prepare_for_secret(self.context.called_as);
+        render::print(text);
+    }
+
     /// Reports the result of the operation, as text or as the last line of JSON.
     pub fn report(&self, text: &str, report: serde_json::Value) {
         self.context.name_failed_reads();

@@ -27,7 +27,7 @@ pub use json::JsonReporter;
 use std::io::{IsTerminal, stdout};
 
 use output::print_as_is;
-pub use output::{lost, print, print_error};
+pub use output::{lost, prepare_for_secret, print, print_error};
 pub use progress::TextProgress;
 
 use kubeadm::context::event::{Event, Notice};
@@ -69,6 +69,9 @@ impl Reporter for TextReporter {
                 print_error(question);
             }
             Event::Notice(notice) => {
+                if notices::is_secret(notice) {
+                    prepare_for_secret(self.called_as);
+                }
                 let in_short = self.called_as.does(Difference::ShortensDryRuns) && self.verbosity == 0;
                 let line = in_short.then(|| rehearsal::line(notice)).flatten();
                 (self.print)(&line.unwrap_or_else(|| notices::text(notice)));

@@ -7,6 +7,9 @@ use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
+use host::os_text::os_text;
+use kubeadm::{CalledAs, Difference};
+
 /// The first error in writing to standard output.
 static LOST: OnceLock<io::Error> = OnceLock::new();
 /// Whether the cursor stands behind a line of progress, which another thread may have drawn.
@@ -22,11 +25,25 @@ pub fn print(text: &str) {
 /// Writes to standard output without escaping, so that colours work. Only for text from this program or the kernel.
 pub fn print_as_is(text: &str) {
     let _progress = erase_progress();
-    if let Err(error) = write(&mut io::stdout().lock(), text) {
+    if lost().is_none()
+        && let Err(error) = write(&mut io::stdout().lock(), text)
+    {
         // It is not an error if the reader has closed the pipe (`| head`).
         if error.kind() != ErrorKind::BrokenPipe {
             let _ = LOST.set(error);
         }
+    }
+}
+
+/// Prepares standard output for a key or a token. If it is a file that cannot be made private, all further output is [`lost`].
+pub fn prepare_for_secret(called_as: CalledAs) {
+    if called_as.does(Difference::KeepsOutputPrivate)
+        && let Err(error) = host::portable::make_stdout_private()
+    {
+        let reason = os_text(&error);
+        let _ = LOST.set(io::Error::other(format!(
+            "the output has a key or a token, and this file cannot get the mode 0600: {reason}"
+        )));
     }
 }
 

@@ -149,7 +149,7 @@ const KUBECONFIG: Command =
             r#"Prints the administrator's kubeconfig from a control-plane node. If nodes reach the API servers by a proxy of their own, this file has
 the address of that node instead. Whoever has it may do everything in the cluster."#,
         )
-        .example("  (umask 077; {program} cluster kubeconfig cluster.yaml >admin.conf)");
+        .example("  {program} cluster kubeconfig cluster.yaml >admin.conf");
 
 const SERIAL: Flag = Flag::switch(
     "serial",

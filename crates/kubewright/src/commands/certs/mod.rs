@@ -23,7 +23,6 @@ use super::{Command, Failure, wait};
 use crate::cli::Flags;
 use crate::cli::names::{self, Name};
 use crate::cli::task::Certs;
-use crate::render;
 
 /// Dispatches the subcommands of `certs`.
 pub fn run(command: &Command<'_>, task: Certs) -> Result<(), Failure> {
@@ -34,7 +33,7 @@ pub fn run(command: &Command<'_>, task: Certs) -> Result<(), Failure> {
         Certs::RenewSchedule => due::schedule(command),
         Certs::RenewUnschedule => due::unschedule(command),
         Certs::Renew(name) => renew::one(command, name),
-        Certs::CertificateKey => run_certificate_key(),
+        Certs::CertificateKey => run_certificate_key(command),
         Certs::GenerateCsr => requests::run(command),
         Certs::Import => import::run(command),
         Certs::Copy => run_copy(command),
@@ -80,9 +79,9 @@ fn path(flags: &Flags, name: Name<str>) -> Option<PathBuf> {
     Some(flags.string(name)).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
-fn run_certificate_key() -> Result<(), Failure> {
+fn run_certificate_key(command: &Command<'_>) -> Result<(), Failure> {
     let key = CertificateKey::generate()
         .map_err(|e| Failure::plain(Code("host.randomness"), e.to_string(), None))?;
-    render::print(&format!("{}\n", *key.expose_hex()));
+    command.print_secret(&format!("{}\n", *key.expose_hex()));
     Ok(())
 }

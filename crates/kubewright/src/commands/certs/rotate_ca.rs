@@ -99,6 +99,9 @@ fn report(
                 .filter(|_| progress.control_planes.iter().any(lacks_keys))
                 .map(CertificateKey::expose_hex);
             let key = key.as_ref().map(|key| key.as_str());
+            if key.is_some() {
+                render::prepare_for_secret(command.context.called_as);
+            }
             report["next"] = json!({ "step": progress.next.step.name(), "nodes": progress.next.nodes });
             report["certificateKey"] = key.map_or(Value::Null, Value::from);
             ("under-way", next_step(&progress, key))

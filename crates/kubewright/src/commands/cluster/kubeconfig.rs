@@ -4,7 +4,6 @@ use fleet::plan::member;
 use host::Code;
 
 use super::{Command, Failure, connect, file};
-use crate::render;
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (_, file) = file(command)?;
@@ -22,6 +21,6 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         ));
     };
     let kubeconfig = arrival.fleet.kubeconfig(&member.name).map_err(|e| Failure::of(&e))?;
-    render::print(&kubeconfig);
+    command.print_secret(&kubeconfig);
     Ok(())
 }

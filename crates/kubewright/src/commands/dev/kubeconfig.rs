@@ -13,7 +13,6 @@ use crate::cli::names;
 use crate::commands::Command;
 use crate::render;
 
-/// The modes of new files and directories. Existing ones keep theirs.
 const FILE_MODE: u32 = 0o600;
 const DIRECTORY_MODE: u32 = 0o700;
 
@@ -23,7 +22,7 @@ pub fn run(command: &Command<'_>) -> Result<(), DevError> {
     let machine = open_lab()?.machine(&cluster, &"cp1".parse()?)?;
     let kubeconfig = kubeconfig_for_host(&machine)?;
     if !command.invocation.flags.bool(names::MERGE) {
-        render::print(&kubeconfig);
+        command.print_secret(&kubeconfig);
         return Ok(());
     }
     let name = format!("kubewright-{cluster}");
@@ -45,7 +44,7 @@ fn merge_into_own(command: &Command<'_>, name: &str, added: &str) -> Result<Path
     let file = FileSpec::new(&path, FILE_MODE, text.as_bytes());
     match host.info(&path)? {
         Some(info) => {
-            host.write_file(&FileSpec { mode: info.mode, ..file }.owned_by(info.uid, info.gid))?;
+            host.write_file(&file.owned_by(info.uid, info.gid))?;
         }
         None => {
             if let Some(directory) = path.parent().filter(|directory| !directory.as_os_str().is_empty()) {

@@ -49,6 +49,9 @@ pub(super) fn run_save(command: &Command<'_>) -> Result<(), Failure> {
         return Ok(());
     }
     let saved = wait(save(command.context, &request))?.map_err(|e| failure(command, &e))?;
+    if saved.key.is_some() {
+        render::prepare_for_secret(command.context.called_as);
+    }
     command.report(&text_of_saved(&saved), report_of_saved(&saved));
     Ok(())
 }

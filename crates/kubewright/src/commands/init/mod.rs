@@ -13,7 +13,7 @@ use kubeadm::Difference;
 use kubeadm::actions::error::ChangeError;
 use kubeadm::config::settings as configuration;
 use kubeadm::config::settings::Runtimes;
-use kubeadm::init::{InitError, InitReport, InitRequest, Joinable};
+use kubeadm::init::{InitError, InitReport, InitRequest, Joinable, ShownKey};
 use kubeadm::network::Source;
 use serde_json::{Value, json};
 
@@ -77,6 +77,11 @@ fn finish(command: &Command<'_>, request: InitRequest, mut joinable: Joinable) -
     }
     let network = request.network.map(|source| network::after_init(command, source, &joinable.kubeconfig));
     joinable.has_network |= network.is_some();
+    if joinable.tokens.iter().any(Option::is_some)
+        || matches!(joinable.certificate_key, Some(ShownKey::Shown(_)))
+    {
+        render::prepare_for_secret(called_as);
+    }
     let mut text = report::joinable(called_as, &joinable);
     if called_as.does(Difference::NamesNextSteps) {
         text.push_str(&report::about_administrator(&joinable));

@@ -16,7 +16,6 @@ use crate::cli::Flags;
 use crate::cli::names;
 use crate::commands::join_command::{JoinCommand, on_one_line};
 use crate::commands::{Command, Failure, wait};
-use crate::render;
 
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
@@ -51,7 +50,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             on_one_line(&key.map_or_else(|| join.worker(), |key| join.control_plane(Some(Some(key)))))
         }
     };
-    render::print(&format!("{line}\n"));
+    command.print_secret(&format!("{line}\n"));
     Ok(())
 }
 

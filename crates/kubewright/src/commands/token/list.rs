@@ -29,7 +29,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let documents: Vec<Document> = tokens.iter().map(document).collect();
     let now = command.context.clock.now();
     let rendered = format.render(&documents).map_err(|e| Failure::of(&e))?;
-    render::print(&rendered.unwrap_or_else(|| text(&tokens, now)));
+    command.print_secret(&rendered.unwrap_or_else(|| text(&tokens, now)));
     Ok(())
 }
 

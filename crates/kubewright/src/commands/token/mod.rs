@@ -15,7 +15,6 @@ use serde_json::json;
 use super::{Command, Failure, wait};
 use crate::cli::names;
 use crate::cli::task::Token;
-use crate::render;
 
 /// Dispatches the subcommands of `token`.
 pub fn run(command: &Command<'_>, task: Token) -> Result<(), Failure> {
@@ -23,7 +22,7 @@ pub fn run(command: &Command<'_>, task: Token) -> Result<(), Failure> {
         Token::Create => create::run(command),
         Token::List => list::run(command),
         Token::Delete => run_delete(command),
-        Token::Generate => run_generate(),
+        Token::Generate => run_generate(command),
     }
 }
 
@@ -50,10 +49,10 @@ fn failure(command: &Command<'_>, error: &TokenError) -> Failure {
     Failure { diagnostic: Diagnostic { message, place: None, ..failure.diagnostic }, ..failure }
 }
 
-fn run_generate() -> Result<(), Failure> {
+fn run_generate(command: &Command<'_>) -> Result<(), Failure> {
     let token = BootstrapToken::generate()
         .map_err(|e| Failure::plain(Code("host.randomness"), e.to_string(), None))?;
-    render::print(&format!("{}\n", *token.expose()));
+    command.print_secret(&format!("{}\n", *token.expose()));
     Ok(())
 }
 
