@@ -33,6 +33,7 @@ pub mod etcd_members;
 mod features;
 pub mod file;
 pub mod function_check;
+pub mod gitignore;
 pub mod hosts;
 pub mod identity;
 mod kube_proxy;

@@ -6,6 +6,7 @@ use host::Code;
 use kubeadm::{Context, config_file};
 
 use crate::file::Hosts;
+use crate::gitignore::ignore_secrets;
 use crate::{FleetError, document};
 
 /// A cluster file that a command may edit.
@@ -47,6 +48,9 @@ impl FileRecord {
                     reason: format!("{} has changed meanwhile", self.path.display()),
                     help: "run the command again".into(),
                 });
+            }
+            if self.text.is_empty() {
+                ignore_secrets(context.host, &self.path).map_err(FleetError::Host)?;
             }
             // A bare file name has no parent directory, which is needed for the temporary file.
             let place = Path::new(".").join(&self.path);

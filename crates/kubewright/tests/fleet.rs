@@ -448,6 +448,24 @@ fn mistakes_in_documents_of_kubeadm_have_their_line() {
 }
 
 #[test]
+fn git_takes_a_new_file_without_the_secrets_beside_it() {
+    let stage = Stage::new();
+    for (directory, words) in [("a", "cluster init --control-plane 10.0.0.1"), ("b", UP)] {
+        fs::create_dir(stage.path(directory)).unwrap();
+        fs::write(stage.path(directory).join(".gitignore"), "notes\n!nginx.conf\n").unwrap();
+        stage.succeeds(directory, words);
+        for name in "backup.key s3.env admin.conf proxy-password registries.yaml notes nginx.conf".split(' ')
+        {
+            fs::write(stage.path(directory).join(name), "").unwrap();
+        }
+        let mut git = Command::new("sh");
+        git.args(["-c", "git init -q && git add -A && git ls-files"]).current_dir(stage.path(directory));
+        let taken = git.env("HOME", stage.path(directory)).output().unwrap().stdout;
+        assert_eq!(String::from_utf8(taken).unwrap(), ".gitignore\ncluster.yaml\nnginx.conf\n", "{words}");
+    }
+}
+
+#[test]
 fn a_plan_accepts_what_an_import_has_written() {
     let stage = Stage::new();
     stage.host("10.0.0.1", &[]);

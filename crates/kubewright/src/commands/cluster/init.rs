@@ -8,6 +8,7 @@ use fleet::connection::Connection;
 use fleet::document;
 use fleet::draft::{self, Companion, Draft, Login, Objects};
 use fleet::file::HostSpec;
+use fleet::gitignore::ignore_secrets;
 use host::diagnostic::Fault;
 use host::files::FileSpec;
 use host::{Code, ShellWord};
@@ -63,6 +64,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         render::print(&rendered);
         return Ok(());
     }
+    ignore_secrets(host, &path).map_err(|e| Failure::of(&e))?;
     // A bare file name has no parent directory, which is needed for the temporary file.
     let place = Path::new(".").join(&path);
     for Companion { name, content, .. } in &companions {
@@ -80,7 +82,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         companions.iter().map(|it| format!(", {}", path.with_file_name(it.name).display())).collect();
     let gap = if notes.is_empty() { "" } else { "\n" };
     render::print(&format!(
-        "{gap}Wrote {}{beside}. Look through it, and then see what would be done:\n\n  kubewright cluster plan {}\n",
+        "{gap}Wrote {}{beside}. The .gitignore beside it keeps keys and passwords out of Git.\nLook through the file, and then see what would be done:\n\n  kubewright cluster plan {}\n",
         path.display(),
         ShellWord::of(&path)
     ));
