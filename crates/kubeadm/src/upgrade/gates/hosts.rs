@@ -1,5 +1,4 @@
-//! Names the nodes whose hosts the next version will not run on, or does not support. These are warnings, because the control plane
-//! can be upgraded before them.
+//! Names the nodes whose hosts the next version will not run on, or does not support.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +6,7 @@ use cluster::api::version::KubernetesVersion;
 use cluster::kube::{Client, Deadline, ObjectPath};
 use tokio::task::JoinSet;
 
-use super::{Scene, UpgradeCheck, warning};
+use super::{Scene, UpgradeCheck, error, warning};
 use crate::context::finding::Finding;
 use crate::preflight::is_supported_kernel;
 use crate::upgrade::versions::System;
@@ -30,12 +29,13 @@ pub(super) async fn check(scene: &Scene<'_>) -> Vec<Finding> {
     } else {
         Vec::new()
     };
-    judge(systems, with_v1, to)
+    judge(systems, with_v1, &scene.from, to)
 }
 
 fn judge(
     systems: &BTreeMap<System, Vec<String>>,
     with_v1: Vec<String>,
+    from: &KubernetesVersion,
     to: &KubernetesVersion,
 ) -> Vec<Finding> {
     let nodes = |is_meant: &dyn Fn(&System) -> bool| {
@@ -47,24 +47,28 @@ fn judge(
     };
     let has_old_runtime =
         |it: &System| to.minor >= NEEDS_RUNTIME_CONFIG && it.runtime.starts_with("containerd://1.");
+    // A cluster that has passed such a version already may have lifted the limit on its nodes, by a patch.
     let faults = [
         (
             with_v1,
+            from.minor < REFUSES_CGROUP_V1,
             "have cgroup v1, on which the kubelet of vNEXT does not start",
             "move them to cgroup v2: see the guide on patches, or set failCgroupV1: false",
         ),
         (
             nodes(&has_old_runtime),
+            from.minor < NEEDS_RUNTIME_CONFIG,
             "have containerd 1, which vNEXT does not support",
             "install containerd 2.0 or later there first",
         ),
         (
             nodes(&|it| !is_supported_kernel(&it.kernel)),
+            false,
             "have a kernel that vNEXT does not support",
             "boot a maintained kernel of version 5.10 or later",
         ),
     ];
-    let finding = |(mut names, fault, remedy): (Vec<String>, &str, &str)| {
+    let finding = |(mut names, stops, fault, remedy): (Vec<String>, bool, &str, &str)| {
         names.sort();
         let more = names
             .len()
@@ -73,7 +77,12 @@ fn judge(
             .unwrap_or_default();
         names.truncate(NAMED);
         let fault = fault.replace("NEXT", &to.to_string());
-        warning(UpgradeCheck::Hosts, format!("these nodes {fault}: {}{more}", names.join(", ")), remedy)
+        let message = format!("these nodes {fault}: {}{more}", names.join(", "));
+        if stops {
+            error(UpgradeCheck::Hosts, message, remedy)
+        } else {
+            warning(UpgradeCheck::Hosts, message, remedy)
+        }
     };
     faults.into_iter().filter(|(names, ..)| !names.is_empty()).map(finding).collect()
 }
@@ -97,6 +106,7 @@ async fn with_cgroup_v1(client: &Client, systems: &BTreeMap<System, Vec<String>>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::Severity;
 
     #[test]
     fn hosts_are_named_for_the_version_that_rejects_them() {
@@ -109,12 +119,21 @@ mod tests {
             (system("4.19.0-25-amd64", "cri-o://1.33.0"), vec!["old".into()]),
         ]);
         let found = |to: &str| {
-            judge(&systems, Vec::new(), &to.parse().unwrap())
+            judge(&systems, Vec::new(), &KubernetesVersion::new(1, 37, 0), &to.parse().unwrap())
                 .into_iter()
                 .map(|it| it.message)
                 .collect::<Vec<_>>()
         };
         assert_eq!(found("v1.37.3"), ["these nodes have a kernel that v1.37.3 does not support: old"]);
         assert!(found("v1.38.0")[0].ends_with("w09, w10, and 2 more"));
+    }
+
+    #[test]
+    fn an_upgrade_stops_before_the_version_whose_kubelet_would_not_start() {
+        let severity = |from: u64| {
+            let [from, to] = [from, from + 1].map(|minor| KubernetesVersion::new(1, minor, 0));
+            judge(&BTreeMap::new(), vec!["w1".into()], &from, &to)[0].severity
+        };
+        assert_eq!([34, 35].map(severity), [Severity::Error, Severity::Warning]);
     }
 }
