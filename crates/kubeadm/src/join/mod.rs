@@ -281,6 +281,7 @@ impl<'a> Join<'a> {
         }
         if self.selection.includes("preflight") && context.does(Difference::ComparesWithOtherNodes) {
             let ignored = &self.config.node_registration.ignore_preflight_errors;
+            run_checks::kubelet_for_cluster(*context, &discovered.cluster, ignored)?;
             joining_machine::warn(*context, client, node_name, ignored).await?;
         }
         Ok(())

@@ -4,6 +4,7 @@ use cluster::api::internal::{
     Etcd, ExternalEtcd, InitConfiguration, JoinConfiguration, NodeRegistration, ResetConfiguration,
 };
 use cluster::api::proxies::ProxyEnvironment;
+use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::kubeconfig::{Credentials, Kubeconfig};
 use cluster::kube::{ApiError, Client, Connection};
 use cluster::release::Practice;
@@ -67,6 +68,18 @@ pub async fn join(
     }
     let ignored = &registration.ignore_preflight_errors;
     gate(context, &registration.cri_socket, ignored, list, exempt, None).await
+}
+
+/// Checks that the kubelet of a joining node is not newer than the control plane.
+pub fn kubelet_for_cluster(
+    context: Context<'_>,
+    config: &InitConfiguration,
+    ignored: &[String],
+) -> Result<(), PreflightError> {
+    let control_plane = Some(config.cluster.kubernetes_version.clone());
+    // The oldest version was checked before discovery.
+    let minimum = KubernetesVersion::new(0, 0, 0);
+    tell_objections(context, ignored, &[Check::KubeletVersion { control_plane, minimum }])
 }
 
 /// Reports the conflicts of a joining node in the same way as other preflight findings.
