@@ -27,6 +27,7 @@ use crate::context::finding::Problem;
 use crate::context::rule::Rule;
 use crate::observed::certificates::files::{PairPaths, load_certificates};
 use crate::observed::kubelet_service::KubeletService;
+use crate::observed::restored::is_restored;
 
 /// A check that kubeadm does not have. Each variant states the condition that must hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +42,8 @@ pub enum Extra {
         /// The configuration field that has the subnet.
         field: &'static str,
         subnet: String,
+        /// The advertised address of the API server.
+        address: String,
     },
     /// Every path in a component's `extraArgs` is mounted in its Pod.
     UnmountedPath {
@@ -117,9 +120,11 @@ pub fn init(config: &InitConfiguration, rule: Rule) -> Vec<Check> {
         ("networking.podSubnet", networking.pod_subnet.as_str()),
     ];
     let overlaps = lists.into_iter().flat_map(|(field, list)| {
-        list.split(',')
-            .filter(|subnet| !subnet.is_empty())
-            .map(move |subnet| Extra::RouteOverlap { field, subnet: subnet.to_owned() })
+        list.split(',').filter(|subnet| !subnet.is_empty()).map(move |subnet| Extra::RouteOverlap {
+            field,
+            subnet: subnet.to_owned(),
+            address: config.local_api_endpoint.advertise_address.clone(),
+        })
     });
     let driver = config.cluster.component_configs.kubelet.document.get("cgroupDriver");
     let configured = driver.and_then(|driver| driver.as_str()).map(str::to_owned);
@@ -221,7 +226,7 @@ pub(super) fn check(view: &View<'_>, extra: &Extra) -> Vec<Problem> {
         }
         Extra::KubeletFlags => check_kubelet_flags(view),
         Extra::CgroupDriver { configured } => check_cgroup_driver(view.runtime, configured),
-        Extra::RouteOverlap { field, subnet } => check_overlap(view, field, subnet),
+        Extra::RouteOverlap { field, subnet, address } => check_overlap(view, field, subnet, address),
         Extra::UnmountedPath { component, argument, path } => Some(
             Problem::warning(format!(
                 "{component}.extraArgs refers to {path} ({argument}), which is not mounted in its Pod"
@@ -330,8 +335,16 @@ fn check_kubelet_flags(view: &View<'_>) -> Option<Problem> {
 }
 
 /// With an overlap, packets for the machine's neighbours would be routed into the cluster, or the other way round.
-fn check_overlap(view: &View<'_>, field: &str, subnet: &str) -> Option<Problem> {
+fn check_overlap(view: &View<'_>, field: &str, subnet: &str, own_address: &str) -> Option<Problem> {
     let wanted = Subnet::parse(subnet)?;
+    let remedy = format!("choose a range that your network does not use: {field}");
+    // A restored cluster has its ranges already.
+    if parse_ip(own_address).is_some_and(|address| wanted.contains(address))
+        && !is_restored(view.host).unwrap_or_default()
+    {
+        let message = format!("{field} {subnet} contains {own_address}, the address of this node");
+        return Some(Problem::error(message).fixed_by(remedy));
+    }
     let network = view.host.network().ok()?;
     let route = network.routes.iter().flatten().find(|route| {
         let (address, prefix) = route.destination;
@@ -344,7 +357,7 @@ fn check_overlap(view: &View<'_>, field: &str, subnet: &str) -> Option<Problem> 
             "{field} {subnet} overlaps with {address}/{prefix}, an existing network of this machine on {}",
             route.interface
         ))
-        .fixed_by(format!("choose a range that your network does not use: {field}")),
+        .fixed_by(remedy),
     )
 }
 
@@ -453,11 +466,26 @@ mod tests {
     }
 
     #[test]
+    fn only_a_restored_cluster_may_have_a_subnet_with_the_address_of_the_node() {
+        let (subnet, address) = ("10.96.0.0/12".into(), "10.100.0.5".into());
+        let extra = Extra::RouteOverlap { field: "networking.serviceSubnet", subnet, address };
+        let mut host = FakeHost::ready();
+        let expected = "[ERROR RouteOverlap]: networking.serviceSubnet 10.96.0.0/12 contains 10.100.0.5, the address of this node";
+        assert_eq!(lines(&host, Check::Extra(extra.clone())), [expected]);
+        host.file(crate::observed::restored::CONFIGURATION, "");
+        assert_eq!(lines(&host, Check::Extra(extra)), [""; 0]);
+    }
+
+    #[test]
     fn a_subnet_that_is_in_use_is_warned_about() {
         let check = |destination: ([u8; 4], u8), expected: &[&str]| {
             let mut host = FakeHost::ready();
             host.routes = vec![((destination.0.into(), destination.1), "eth0")];
-            let extra = Extra::RouteOverlap { field: "networking.podSubnet", subnet: "10.244.0.0/16".into() };
+            let extra = Extra::RouteOverlap {
+                field: "networking.podSubnet",
+                subnet: "10.244.0.0/16".into(),
+                address: "192.0.2.1".into(),
+            };
             assert_eq!(lines(&host, Check::Extra(extra)), expected, "{destination:?}");
         };
         let overlaps = |known: &str| {
