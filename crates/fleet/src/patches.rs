@@ -17,7 +17,6 @@ use crate::FleetError;
 use crate::connection::Connection;
 
 /// A file with one of these extensions is meant as a patch.
-const PATCH_EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".json"];
 
 /// A directory with patches for kubeadm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -27,8 +26,6 @@ pub struct Patches {
     pub directory: PathBuf,
     /// The patch files by relative path. Empty until [`Self::read`] is called.
     pub(crate) files: PatchFiles,
-    /// The files that look like patches, but whose names kubeadm does not accept, each with the reason.
-    ignored: Vec<(String, String)>,
 }
 
 impl From<PathBuf> for Patches {
@@ -47,7 +44,7 @@ impl Patches {
             suggestion: None,
         };
         let found = files_below(host, directory).map_err(|e| fault("", Diagnostic::of(&e).one_line()))?;
-        let (mut files, mut ignored) = (BTreeMap::new(), Vec::new());
+        let mut files = BTreeMap::new();
         for PatchFile { path, content } in
             found.ok_or_else(|| fault("", "there is no such directory with patches".into()))?
         {
@@ -58,8 +55,8 @@ impl Patches {
                     user_file::text(&directory.join(&path), &content)?;
                     files.insert(path, String::from_utf8_lossy(&content).into_owned());
                 }
-                Err(reason) if PATCH_EXTENSIONS.iter().any(|it| name.to_lowercase().ends_with(it)) => {
-                    ignored.push((path, reason.to_string()));
+                Err(reason) if reason.is_mistake_in(&name) => {
+                    return Err(fault(&path, format!("this file would not be applied as a patch: {reason}")));
                 }
                 // The directory may contain other files, such as a README.
                 Err(_) => {}
@@ -69,22 +66,13 @@ impl Patches {
             let message = "no file is a patch; names are like kube-apiserver0+merge.yaml";
             return Err(fault("", message.into()));
         }
-        (self.files, self.ignored) = (files, ignored);
+        self.files = files;
         Ok(())
     }
 
     /// Returns warnings about what the hosts would ignore, or the faults for which they would refuse the patches.
     pub(crate) fn check(&self) -> Result<Vec<Fault>, Vec<Fault>> {
-        let unused = |name: &str, reason: &str| {
-            user_file::fault(
-                &self.directory.join(name),
-                None,
-                format!("this file is not used as a patch: {reason}"),
-            )
-        };
-        let mut warnings: Vec<Fault> =
-            self.ignored.iter().map(|(name, reason)| unused(name, reason)).collect();
-        let mut faults = Vec::new();
+        let (mut warnings, mut faults) = (Vec::new(), Vec::new());
         for (name, text) in &self.files {
             let path = self.directory.join(name);
             // The hosts trim each document before they parse it, so their reader decides, and ours only finds the place.
@@ -98,7 +86,11 @@ impl Patches {
                         "kubeadm cannot read a patch that is indented as a whole",
                     ));
                 }
-                Ok(documents) if documents.is_empty() => warnings.push(unused(name, "it is empty")),
+                Ok(documents) if documents.is_empty() => warnings.push(user_file::fault(
+                    &path,
+                    None,
+                    "this file is not used as a patch: it is empty",
+                )),
                 Ok(documents) => warnings.extend(user_file::duplicates(&path, &documents)),
                 Err(fault) if is_accepted => warnings.push(fault),
                 Err(fault) => faults.push(fault),

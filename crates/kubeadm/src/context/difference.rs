@@ -144,7 +144,7 @@ pub enum Difference {
     /// - why: nobody could reach the cluster
     RequiresBrackets,
     /// - kubeadm: applies patches as they are
-    /// - kubewright: refuses unknown fields, values of the wrong type, and Pods that the kubelet would refuse
+    /// - kubewright: refuses misnamed files, unknown fields, values of the wrong type, and Pods that the kubelet would refuse
     /// - why: the field would be lost, or the component would not start
     ChecksPatches,
     /// - kubeadm: has the same timeouts on every host

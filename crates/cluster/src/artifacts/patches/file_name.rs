@@ -28,6 +28,14 @@ pub enum Ignored {
     Empty,
 }
 
+impl Ignored {
+    /// Whether the file of this name was meant as a patch, unlike a README or an editor's copy.
+    pub fn is_mistake_in(&self, name: &str) -> bool {
+        let is_document = [".yaml", ".yml", ".json"].iter().any(|end| name.to_lowercase().ends_with(end));
+        is_document && !name.starts_with('.') && !matches!(self, Self::Empty)
+    }
+}
+
 /// A file name has a plus sign that is not followed by a patch type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("unknown or missing patch type after '+', must be one of {}", list(&PatchType::all().map(|(_, name)| name).collect::<Vec<_>>()))]

@@ -96,6 +96,9 @@ pub enum PatchFilesError {
     /// A file is not text.
     #[error("could not list patch files for path {}: the file {} is not UTF-8", quote(.directory), quote(.file))]
     NotText { directory: String, file: String },
+    /// A file looks like a patch, but would be ignored for its name.
+    #[error("the file {} in {} would not be applied as a patch: {reason}", quote(.file), quote(.directory))]
+    Misnamed { directory: String, file: String, reason: Ignored },
 }
 
 /// A patch that does not apply.
@@ -199,6 +202,16 @@ impl Patches {
 }
 
 impl PatchReport {
+    /// Fails if a file is ignored for a mistake in its name.
+    pub fn check_names(&self) -> Result<(), PatchFilesError> {
+        match self.ignored.iter().find(|(name, reason)| reason.is_mistake_in(name)).cloned() {
+            Some((file, reason)) => {
+                Err(PatchFilesError::Misnamed { directory: self.directory.clone(), file, reason })
+            }
+            None => Ok(()),
+        }
+    }
+
     /// The lines that kubeadm prints.
     pub fn log(&self) -> Vec<String> {
         let mut lines = vec![format!("[patches] Reading patches from path {}", quote(&self.directory))];

@@ -136,7 +136,7 @@ fn patches_manifests_and_certificates_are_checked_before_they_are_sent() {
     check(
         "",
         &[good, ("patches/README.md", ""), ("patches/etcd1.yml", "")],
-        "patches/etcd1.yml: this file is not used",
+        "refused: patches/etcd1.yml: this file would not be applied",
     );
     check("", &[("patches/etcd.yaml", "  a: b\n  c: d")], "refused: patches/etcd.yaml: kubeadm cannot read");
     check("network: n.yaml", &[("n.yaml", "a: b\nc: *d")], "refused: n.yaml:2:4: it is not valid YAML");

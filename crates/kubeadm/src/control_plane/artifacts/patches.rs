@@ -20,6 +20,9 @@ pub(crate) fn load_patches(
         .ok_or_else(|| ArtifactError::NoPatches { directory: directory.to_owned() })?;
     let patches = Patches::parse(directory, files, context.release)?;
     let is_judged = context.does(Difference::ChecksPatches);
+    if is_judged {
+        patches.report.check_names()?;
+    }
     let patches = if is_judged { patches.judged_by(context.release) } else { patches };
     let told = patches.report.log().into_iter().map(|line| Notice::Patched(line).into()).collect();
     Ok((patches, told))
