@@ -48,7 +48,9 @@ fn a_flag_without_effect_is_named_and_no_other() {
     assert!(output.status.success() && !said.contains("--cert-dir"), "{said}");
     assert!(directory.path().join("of-flag/apiserver.csr").exists());
     assert!(!directory.path().join("of-file").exists());
-    let said =
-        String::from_utf8(run(directory.path(), &format!("certs check-expiration {given}")).stderr).unwrap();
-    assert!(said.contains("--cert-dir has no effect with --config"), "{said}");
+    for words in [format!("certs renew all {given}"), "join 127.0.0.1:1 --certificate-key 00".into()] {
+        let output = run(directory.path(), &words);
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.code() == Some(3) && said.contains("has no effect with"), "{said}");
+    }
 }

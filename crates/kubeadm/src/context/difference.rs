@@ -15,6 +15,10 @@ pub enum Difference {
     /// - kubewright: refuses them
     /// - why: `reset worker-3` would reset this host, not worker-3
     RefusesSurplusWords,
+    /// - kubeadm: `certs` ignores `--cert-dir` beside `--config`, and `join` ignores `--certificate-key` without `--control-plane`
+    /// - kubewright: refuses these flags
+    /// - why: other certificates would be renewed, and a worker would join in place of a control-plane node
+    RefusesIgnoredFlags,
     /// - kubeadm: begins its help with `init` and `join`
     /// - kubewright: begins it with the ten most common tasks, and lists the commands under headings
     /// - why: it has many more commands
@@ -307,10 +311,6 @@ pub enum Difference {
     /// - kubewright: refuses directories that other users can change
     /// - why: they could replace the files
     RefusesSharedDirectories,
-    /// - kubeadm: ignores `--cert-dir` beside `--config` without a word
-    /// - kubewright: warns about it
-    /// - why: the certificates are elsewhere
-    WarnsAboutCertDir,
     /// - kubeadm: `certs` looks in `/etc/kubernetes/pki`, whatever the cluster's configuration says
     /// - kubewright: if that directory has no certificate of an API server, it takes the one that the manifest names
     /// - why: you need no `--cert-dir`

@@ -10,6 +10,7 @@ use cluster::api::internal::{Arg, ClusterConfiguration, Etcd, InitConfiguration,
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::images::etcd_image;
 use cluster::artifacts::node_labels;
+use cluster::artifacts::static_pod::AUTHORIZATION_MODES;
 use cluster::release::{
     EMULATED_VERSION, etcd_takes_argument, half_of_oidc, has_admission_plugin, refuses_gate, takes_argument,
 };
@@ -74,6 +75,7 @@ pub fn of_control_plane(cluster: &ClusterConfiguration) -> Vec<Refused> {
         found.extend(unknown.map(|argument| unknown_argument("etcd", "etcd.local.extraArgs", argument)));
     }
     found.extend(plugins(&cluster.api_server.component.extra_args, minor));
+    found.extend(authorization_modes(&cluster.api_server.component.extra_args));
     found.extend(sign_in(&cluster.api_server.component.extra_args));
     found.extend(clouds(&cluster.controller_manager.extra_args));
     found
@@ -149,6 +151,19 @@ fn plugins(arguments: &[Arg], minor: u64) -> Vec<Refused> {
     unknown.map(refused).collect()
 }
 
+/// kubeadm leaves out a mode that does not exist, so a misspelt `Webhook` would never be asked.
+fn authorization_modes(arguments: &[Arg]) -> Vec<Refused> {
+    let lists = arguments.iter().filter(|argument| argument.name == "authorization-mode");
+    let modes = lists.flat_map(|argument| argument.value.split(','));
+    let refused = |mode: &str| Refused {
+        program: "kube-apiserver",
+        place: "apiServer.extraArgs",
+        setting: format!("the authorization mode {mode:?}, which does not exist"),
+        remedy: "correct it; the default is Node,RBAC",
+    };
+    modes.filter(|mode| !mode.is_empty() && !AUTHORIZATION_MODES.contains(mode)).map(refused).collect()
+}
+
 /// The OIDC issuer and client ID must be set together.
 fn sign_in(arguments: &[Arg]) -> Option<Refused> {
     let all = arguments.iter().map(|argument| (argument.name.as_str(), argument.value.as_str()));
@@ -200,6 +215,20 @@ mod tests {
         let found: Vec<String> =
             found.map(|line| line.trim_start_matches("[ERROR RefusedSettings]: ").to_owned()).collect();
         assert_eq!(found, expected, "{config}");
+    }
+
+    #[test]
+    fn a_misspelt_authorization_mode_is_refused() {
+        let config = |modes: &str| {
+            format!("{INIT}apiServer: {{extraArgs: [{{name: authorization-mode, value: '{modes}'}}]}}\n")
+        };
+        check(&config("Node,RBAC,Webhook"), &[]);
+        check(
+            &config("Node,RBCA"),
+            &[
+                "kube-apiserver would not start: apiServer.extraArgs has the authorization mode \"RBCA\", which does not exist",
+            ],
+        );
     }
 
     #[test]

@@ -85,6 +85,19 @@ fn request(command: &Command<'_>) -> Result<JoinRequest, Failure> {
     let flags = &command.invocation.flags;
     let typed: Vec<&str> = flags.typed().collect();
     validate_mixed_arguments(&typed).map_err(|e| Failure::of(&e))?;
+    let lacks_control_plane =
+        typed.contains(&names::CERTIFICATE_KEY.text()) && !flags.bool(names::CONTROL_PLANE);
+    if lacks_control_plane
+        && command.invocation.command == ["join"]
+        && command.context.does(Difference::RefusesIgnoredFlags)
+    {
+        let help = "add --control-plane; for a worker, leave out --certificate-key";
+        return Err(Failure::invalid(
+            host::Code("usage.conflict"),
+            "--certificate-key has no effect without --control-plane",
+            Some(help.into()),
+        ));
+    }
     let given = |name: Name<str>| Some(flags.string(name).to_owned()).filter(|value| !value.is_empty());
     let phase = match command.invocation.command.as_slice() {
         ["join", "phase", phase @ ..] => Some(phase.join("/").trim_end_matches("/all").to_owned()),

@@ -6,7 +6,8 @@ use crate::api::internal::Arg;
 use crate::release::{Practice, Release};
 
 const DEFAULT_MODES: &str = "Node,RBAC";
-const KNOWN_MODES: [&str; 6] = ["Node", "RBAC", "Webhook", "ABAC", "AlwaysAllow", "AlwaysDeny"];
+/// The modes that the API server has.
+pub const AUTHORIZATION_MODES: [&str; 6] = ["Node", "RBAC", "Webhook", "ABAC", "AlwaysAllow", "AlwaysDeny"];
 
 /// A warning about the authorization modes.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -24,7 +25,8 @@ pub(super) fn modes(release: &Release, argument: Option<&Arg>) -> (String, Vec<A
     let requested = argument.map(|arg| arg.value.as_str()).unwrap_or_default();
     let skips_nothing = !requested.is_empty() && !release.does(Practice::SkipsEmptyAuthorizationModes);
     let wanted = requested.split(',').filter(|mode| skips_nothing || !mode.is_empty());
-    let (known, unknown): (Vec<&str>, Vec<&str>) = wanted.partition(|mode| KNOWN_MODES.contains(mode));
+    let (known, unknown): (Vec<&str>, Vec<&str>) =
+        wanted.partition(|mode| AUTHORIZATION_MODES.contains(mode));
     let unknown = unknown.into_iter().map(|mode| AuthorizationWarning::UnknownMode { mode: mode.to_owned() });
     let mut warnings: Vec<AuthorizationWarning> = unknown.collect();
     let modes = known.join(",");

@@ -33,7 +33,7 @@ use super::patches::{ApplyError, Patches};
 use crate::api::internal::{ApiEndpoint, ClusterConfiguration};
 use crate::release::Release;
 
-pub use authorization::AuthorizationWarning;
+pub use authorization::{AUTHORIZATION_MODES, AuthorizationWarning};
 pub use certificate_signer::{CERTIFICATE_SIGNER, certificate_signer};
 pub use command_line::expand_variables;
 pub use component::Component;

@@ -13,14 +13,14 @@ use crate::render;
 /// Renews the certificates that are close to expiry.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     if command.invocation.flags.bool(names::CHECK) {
-        wait(renewal::check(command.context, &of_cluster(command)))?.map_err(|e| Failure::of(&e))?;
+        wait(renewal::check(command.context, &of_cluster(command)?))?.map_err(|e| Failure::of(&e))?;
         command.report(
             "Certificates can be renewed from here.\n",
             json!({ "result": "done", "changed": false }),
         );
         return Ok(());
     }
-    let upkept = wait(renewal::renew_due(command.context, &of_cluster(command)))?;
+    let upkept = wait(renewal::renew_due(command.context, &of_cluster(command)?))?;
     let upkept = upkept.map_err(|e| Failure::of(&e))?;
     let mut failure = match (upkept.failures.first(), upkept.etcd_failures.first()) {
         (Some((name, error)), _) => {
@@ -48,7 +48,7 @@ pub fn schedule(command: &Command<'_>) -> Result<(), Failure> {
     if every.as_secs() == 0 {
         return Err(Failure::invalid(Code("certs.usage"), "--every must be at least one second", None));
     }
-    let begun = wait(renewal::schedule(command.context, &of_cluster(command), every))?;
+    let begun = wait(renewal::schedule(command.context, &of_cluster(command)?, every))?;
     let begun = begun.map_err(|e| Failure::of(&e))?;
     let text = if begun {
         "The certificates of this node will be renewed before they expire. Run the same command on every control-plane node.\n\
@@ -73,12 +73,12 @@ pub fn unschedule(command: &Command<'_>) -> Result<(), Failure> {
 }
 
 /// The request for a running cluster, whose configuration names the certificate directory unless `--cert-dir` is given.
-fn of_cluster(command: &Command<'_>) -> CertsRequest {
-    let mut request = request(command);
+fn of_cluster(command: &Command<'_>) -> Result<CertsRequest, Failure> {
+    let mut request = request(command)?;
     if !command.invocation.flags.changed(names::CERT_DIR) {
         request.certificates.clear();
     }
-    request
+    Ok(request)
 }
 
 fn text(upkept: &Upkept) -> String {

@@ -18,7 +18,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let story = if format == Format::Text { Story::Told } else { Story::Untold };
     let found =
-        wait(check_expiration(command.context, &request(command), story))?.map_err(|e| Failure::of(&e))?;
+        wait(check_expiration(command.context, &request(command)?, story))?.map_err(|e| Failure::of(&e))?;
     let rendered = format.render(&[document(&found)]).map_err(|e| Failure::of(&e))?;
     let ours = command.context.does(Difference::FailsForExpiredCertificates);
     let remark = if ours && has_external(&found) { EXTERNAL } else { "" };

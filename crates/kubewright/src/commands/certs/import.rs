@@ -13,7 +13,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let request = ImportRequest {
         from: command.invocation.positionals.first().map_or(KUBERNETES_DIR, String::as_str).into(),
-        certificates: request(command),
+        certificates: request(command)?,
         components: components(flags),
     };
     let aftermath = wait(import(command.context, &request))?.map_err(|e| Failure::of(&e))?;

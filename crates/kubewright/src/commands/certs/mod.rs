@@ -14,8 +14,8 @@ mod signer_manifest;
 use std::path::PathBuf;
 
 use host::Code;
+use kubeadm::Difference;
 use kubeadm::certs::{CertsRequest, copy_to};
-use kubeadm::{Difference, Event};
 use pki::CertificateKey;
 use serde_json::json;
 
@@ -52,24 +52,28 @@ pub fn run(command: &Command<'_>, task: Certs) -> Result<(), Failure> {
 
 /// The certificates that the flags select. `generate-csr` does not use this, because its `--cert-dir` overrides the
 /// configuration file.
-fn request(command: &Command<'_>) -> CertsRequest {
+fn request(command: &Command<'_>) -> Result<CertsRequest, Failure> {
     let flags = &command.invocation.flags;
-    if command.context.does(Difference::WarnsAboutCertDir)
+    if command.context.does(Difference::RefusesIgnoredFlags)
         && flags.changed(names::CONFIG)
         && flags.changed(names::CERT_DIR)
     {
-        let remark = "--cert-dir has no effect with --config: the certificates are where certificatesDir of the file says";
-        command.context.tell(Event::warning(remark));
+        let help = "leave out --cert-dir, and set certificatesDir in the file";
+        return Err(Failure::invalid(
+            Code("usage.conflict"),
+            "--cert-dir has no effect with --config",
+            Some(help.into()),
+        ));
     }
-    CertsRequest {
+    Ok(CertsRequest {
         config: path(flags, names::CONFIG),
         certificates: flags.string(names::CERT_DIR).to_owned(),
         kubeconfig: flags.string(names::KUBECONFIG).into(),
-    }
+    })
 }
 
 fn run_copy(command: &Command<'_>) -> Result<(), Failure> {
-    let (request, hosts) = (request(command), &command.invocation.positionals);
+    let (request, hosts) = (request(command)?, &command.invocation.positionals);
     wait(copy_to(command.context, &request, hosts))?.map_err(|e| Failure::of(&e))?;
     command.report("", json!({ "result": "done" }));
     Ok(())

@@ -31,7 +31,7 @@ fn run(command: &Command<'_>, selection: Selection) -> Result<(), Failure> {
         return requests::for_renewal(command, selection, directory);
     }
     let request = RenewRequest {
-        certificates: request(command),
+        certificates: request(command)?,
         selection,
         issuer: issuer(flags),
         components: components(flags),

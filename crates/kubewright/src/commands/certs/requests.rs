@@ -40,7 +40,7 @@ pub fn for_renewal(
     selection: Selection,
     directory: Option<PathBuf>,
 ) -> Result<(), Failure> {
-    let certificates = request(command);
+    let certificates = request(command)?;
     let request = RenewalCsrRequest { certificates, selection, directory };
     wait(request_renewal(command.context, &request))?.map_err(|e| Failure::of(&e))?;
     command.report("", json!({ "result": "done" }));

@@ -10,7 +10,7 @@ use crate::render;
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let request = SignerRequest {
-        certificates: request(command),
+        certificates: request(command)?,
         certificate: Some(flags.string(names::CA_CERT).to_owned()).filter(|path| !path.is_empty()),
         key: flags.string(names::CA_KEY).to_owned(),
     };

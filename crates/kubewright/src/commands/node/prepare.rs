@@ -7,7 +7,8 @@ use std::path::PathBuf;
 
 use cluster::api::http_proxy::HttpProxySetting;
 use host::Code;
-use kubeadm::{Context, Event};
+use kubeadm::Context;
+use kubeadm::actions::bundled;
 use lifecycle::machine::prepare::{
     LateImages, Obstacle, Preparation, PrepareOutcome, PrepareRequest, Prepared, Repository, ServiceRoute,
     Source, is_bare, is_in_use, prepare,
@@ -170,9 +171,16 @@ fn with_source(
         ));
     }
     if !path.is_empty() && flags.changed(names::KUBERNETES_VERSION) {
-        command.context.tell(Event::warning(
-            "--kubernetes-version has no effect with --bundle; the host gets the bundle's version",
-        ));
+        let asked = flags.string(names::KUBERNETES_VERSION);
+        let found = bundled::manifest(command.context.host, path.as_ref())
+            .map_err(|e| Failure::of(&e))?
+            .kubernetes_version;
+        // A minor version stands for any of its releases.
+        let numbers = |version: &str| format!("{}.", version.trim_start_matches('v'));
+        if !numbers(&found).starts_with(&numbers(asked)) {
+            let message = format!("{path} has Kubernetes {found}, not {asked}");
+            return Err(usage(&message, "name another bundle, or leave out --kubernetes-version"));
+        }
     }
     let wanted = Wanted::here(flags.string(names::KUBERNETES_VERSION), &PROGRAMS);
     let is_bare = || is_bare(command.context.host).map_err(|e| Failure::of(&e));
