@@ -16,6 +16,8 @@ use crate::config::object_file::fields_at;
 pub(super) const CONFIGURATION: &str = "kubewright.dev/configuration";
 /// The ConfigMap key with Flannel's settings.
 pub(super) const FLANNEL: &str = "net-conf.json";
+/// The variable that says how Calico finds the address of its node.
+const CALICO_DETECTION: &str = "IP_AUTODETECTION_METHOD";
 /// The first version of the CNI specification with IPv6, from CNI v0.6.0.
 const CNI_WITH_IPV6: [u64; 3] = [0, 3, 1];
 
@@ -113,7 +115,25 @@ fn flannel(manifest: &mut Manifest, ranges: &PodRanges, backend: Option<Value>) 
         set("Backend", backend);
     }
     entries.insert(FLANNEL.to_owned(), format!("{settings:#}\n").into());
+    // Flannel finds the second address of a dual-stack node only if its adapter is named, or has the default route.
+    if ranges.v4.is_none() || ranges.v6.is_none() {
+        use_node_address(manifest);
+    }
     Ok(())
+}
+
+/// Makes Flannel use the adapter with the Node's address, unless the manifest chooses one. The default route may lead to a public network.
+fn use_node_address(manifest: &mut Manifest) -> Option<()> {
+    let containers = manifest.agent_mut()?.pointer_mut("/spec/template/spec/containers")?.as_array_mut()?;
+    let container = containers.iter_mut().find(|container| container["name"] == "kube-flannel")?;
+    let text = container.to_string().to_lowercase();
+    if container["env"].is_array() && container["args"].is_array() && !text.contains("iface") {
+        let address =
+            json!({ "name": "NODE_IP", "valueFrom": { "fieldRef": { "fieldPath": "status.hostIP" } } });
+        container["env"].as_array_mut()?.push(address);
+        container["args"].as_array_mut()?.push("--iface=$(NODE_IP)".into());
+    }
+    Some(())
 }
 
 /// Sets the variables from which Calico creates its IP pools at its first start.
@@ -132,6 +152,10 @@ fn calico(
     if ranges.v6.is_some() && !has_ipv6 {
         let help = "change it as Calico's documentation says for dual stack, and apply the changed file";
         return Err(ManifestError::Ipv4Only { title: known.title, help });
+    }
+    // Calico would take the first adapter that it finds, which may lead to a public network.
+    if ranges.v6.is_none() && variables.iter().all(|it| it["name"] != CALICO_DETECTION) {
+        variables.push(json!({ "name": CALICO_DETECTION, "value": "kubernetes-internal-ip" }));
     }
     for (name, range) in [("CALICO_IPV4POOL_CIDR", &ranges.v4), ("CALICO_IPV6POOL_CIDR", &ranges.v6)] {
         let Some(range) = range else { continue };

@@ -22,6 +22,21 @@ fn manifest(name: &str, variables: &str, entries: &str) -> Manifest {
 }
 
 #[test]
+fn pod_traffic_takes_the_adapter_with_the_address_of_the_node() {
+    let count = |manifest: &mut Manifest, list: &str, text: &str| {
+        fit(manifest, &ranges(list), None).unwrap();
+        manifest.to_yaml().matches(text).count()
+    };
+    let mut flannel = flannel_manifest();
+    assert_eq!(count(&mut flannel, "10.9.0.0/16,fd00:9::/56", "--iface"), 0);
+    assert_eq!(count(&mut flannel, "10.9.0.0/16", "--iface=$(NODE_IP)"), 1);
+    assert_eq!(count(&mut flannel, "10.9.0.0/16", "--iface"), 1);
+    assert_eq!(count(&mut manifest("calico-node", "", ""), "10.9.0.0/16", "kubernetes-internal-ip"), 1);
+    let mut chosen = manifest("calico-node", "{name: IP_AUTODETECTION_METHOD, value: interface=eth1}", "");
+    assert_eq!(count(&mut chosen, "10.9.0.0/16", "kubernetes-internal-ip"), 0);
+}
+
+#[test]
 fn flannel_gets_the_ranges_of_the_cluster() {
     let fits = |list: &str, backend: Option<Value>, expected: Value| {
         let mut manifest = flannel_manifest();
