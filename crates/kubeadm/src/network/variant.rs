@@ -73,6 +73,9 @@ pub(super) async fn choose(
 
 /// Turns a variant on in the plugin's usual manifest. `endpoint` is the cluster's `host:port`.
 pub(super) fn apply(manifest: &mut Manifest, variant: Variant, endpoint: &str) -> Result<(), ManifestError> {
+    if variant == Variant::Usual {
+        open_host_ports(manifest);
+    }
     let Some((_, _, switch @ [map, key, value])) = SWITCHES.into_iter().find(|(_, it, _)| *it == variant)
     else {
         return Ok(());
@@ -91,6 +94,13 @@ pub(super) fn apply(manifest: &mut Manifest, variant: Variant, endpoint: &str) -
     let workloads = manifest.objects.iter_mut().filter(|object| WORKLOADS.contains(&kind(object)));
     workloads.for_each(|workload| point_to(workload, endpoint));
     Ok(())
+}
+
+/// Beside kube-proxy, Cilium opens a `hostPort` only through the plugin portmap.
+fn open_host_ports(manifest: &mut Manifest) {
+    if let Some(settings) = manifest.entries_with("kube-proxy-replacement") {
+        settings.entry("cni-chaining-mode").or_insert("portmap".into());
+    }
 }
 
 fn unexpected(difference: String) -> ManifestError {
@@ -202,6 +212,15 @@ fn set_variables(container: &mut Value, variables: [(&str, &str); 2]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cilium_beside_kube_proxy_opens_host_ports() {
+        for (variant, expected) in [(Variant::Usual, true), (Variant::WithoutKubeProxy, false)] {
+            let mut manifest = Manifest::parse(CILIUM.published().unwrap().text().unwrap()).unwrap();
+            apply(&mut manifest, variant, "api.example.org:6443").unwrap();
+            assert_eq!(manifest.to_yaml().contains("cni-chaining-mode: portmap"), expected);
+        }
+    }
 
     #[test]
     fn every_container_of_cilium_gets_the_endpoint_once() {
