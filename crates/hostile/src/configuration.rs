@@ -1,7 +1,7 @@
 //! Configuration files as a release reads them, and the configuration that clusters store.
 
 use cluster::api::{
-    ConfigError, CriSockets, Deprecated, Documents, Experimental, InitDraft, Old, Policy, ResolveFacts,
+    ConfigError, CriSockets, Documents, Experimental, InitDraft, Old, Policy, ResolveFacts,
     StoredComponent, StoredConfiguration, Strictness, System, Warning, file,
 };
 use cluster::release::Release;
@@ -49,13 +49,7 @@ fn choose(number: usize) -> (&'static Release, Strictness) {
 
 /// A policy that accepts every API version.
 fn policy(release: &'static Release, strictness: Strictness) -> Policy {
-    Policy {
-        strictness,
-        experimental: Experimental::Allowed,
-        old: Old::Read,
-        deprecated: Deprecated::Warned,
-        release,
-    }
+    Policy { old: Old::Read, ..Policy::new(strictness, Experimental::Allowed, release) }
 }
 
 /// Asserts that a migrated file is valid, and that migrating it again changes nothing.

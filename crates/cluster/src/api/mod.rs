@@ -24,6 +24,7 @@ pub mod internal;
 pub mod ip;
 pub mod node_ranges;
 pub mod print;
+mod published;
 pub mod proxies;
 pub mod schema;
 pub mod token;
@@ -61,6 +62,7 @@ pub use load::{
     StoredConfiguration, Strictness, UpgradeDraft, check_known, check_useful,
 };
 pub use old::renew as renew_old_documents;
+pub use published::PublishedSecrets;
 pub use registry::json_schemas;
 pub use render::{SEPARATOR, render_cluster_configuration};
 pub use resolve::{CriSockets, ResolveFacts};

@@ -7,6 +7,7 @@ use thiserror::Error;
 use super::component::{Component, kube_proxy, kubelet};
 use super::error::ConfigError;
 use super::load::{InitDraft, JoinDraft, ResetDraft, UpgradeDraft};
+use super::published::{PLACEHOLDER_TOKEN, PublishedSecrets};
 use super::render::SEPARATOR;
 use super::resolve::{CriSockets, Resolution, ResolveFacts};
 use super::sensitive::Sensitive;
@@ -18,9 +19,6 @@ use super::v1beta4::{
     ClusterConfiguration, InitConfiguration, JoinConfiguration, ResetConfiguration, UpgradeConfiguration,
 };
 use crate::release::Release;
-
-/// A well-known token, so that the printed defaults contain nothing random.
-pub const PLACEHOLDER_TOKEN: &str = "abcdef.0123456789abcdef";
 
 /// `--component-configs` names an unknown kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -34,12 +32,12 @@ pub fn find_component(kind: &str) -> Result<&'static Component, UnknownComponent
 }
 
 /// The default configuration of `init`, followed by the default configuration of each of `components`.
-pub fn init_defaults(release: &'static Release, components: &[&Component], system: System) -> String {
+pub fn init_defaults(release: &'static Release, components: &[&Component], system: System, published: PublishedSecrets) -> String {
     let mut draft = InitDraft::new(
         release,
         InitConfiguration {
             bootstrap_tokens: vec![BootstrapToken {
-                token: PLACEHOLDER_TOKEN.parse().ok(),
+                token: PLACEHOLDER_TOKEN.parse().ok().filter(|_| published == PublishedSecrets::Used),
                 ..BootstrapToken::default()
             }],
             local_api_endpoint: ApiEndpoint { advertise_address: "1.2.3.4".into(), bind_port: 0 },
@@ -56,7 +54,7 @@ pub fn init_defaults(release: &'static Release, components: &[&Component], syste
         },
     );
     draft.default_components(&mut Resolution::new(&mut Vec::new()));
-    let mut documents = vec![draft.render()];
+    let mut documents = vec![draft.render().replace("  token: null\n", "")];
     for component in components {
         documents.push(component.render(&draft.components.of_mut(component.kind).document));
     }
@@ -64,7 +62,7 @@ pub fn init_defaults(release: &'static Release, components: &[&Component], syste
 }
 
 /// The default configuration of `join`, for a host of that name.
-pub fn join_defaults(host_name: &str, system: System) -> Result<String, ConfigError> {
+pub fn join_defaults(host_name: &str, system: System, published: PublishedSecrets) -> Result<String, ConfigError> {
     let draft = JoinDraft::new(JoinConfiguration {
         discovery: Discovery {
             bootstrap_token: Some(BootstrapTokenDiscovery {
@@ -78,7 +76,18 @@ pub fn join_defaults(host_name: &str, system: System) -> Result<String, ConfigEr
         },
         ..JoinConfiguration::default()
     });
-    Ok(draft.complete(&facts(host_name, system), &mut Vec::new())?.draft().render())
+    let mut draft = draft.complete(&facts(host_name, system), &mut Vec::new())?.draft().clone();
+    if published == PublishedSecrets::LeftOut {
+        // Only the cluster knows these values, so the file is not valid until the user has filled them in.
+        let discovery = &mut draft.join.discovery;
+        discovery.tls_bootstrap_token = Sensitive::default();
+        if let Some(by_token) = &mut discovery.bootstrap_token {
+            by_token.token = Sensitive("TOKEN".into());
+            by_token.ca_cert_hashes = vec!["sha256:HASH".into()];
+            by_token.unsafe_skip_ca_verification = false;
+        }
+    }
+    Ok(draft.render())
 }
 
 /// The default configuration of `reset`.
@@ -108,6 +117,15 @@ fn facts(host_name: &str, system: System) -> ResolveFacts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn safe_defaults_have_no_token_and_check_the_ca() {
+        let init = init_defaults(Release::newest(), &[], System::Linux, PublishedSecrets::LeftOut);
+        assert!(init.contains("  ttl: 24h") && !init.contains("token:"), "{init}");
+        let join = join_defaults("node", System::Linux, PublishedSecrets::LeftOut).unwrap();
+        assert!(join.contains("- sha256:HASH\n    token: TOKEN\n"), "{join}");
+        assert!(!join.contains(PLACEHOLDER_TOKEN) && !join.contains("unsafeSkip"), "{join}");
+    }
 
     #[test]
     fn components_are_named_by_the_kind_of_their_configuration() {

@@ -94,7 +94,7 @@ mod tests {
     #[test]
     fn the_printed_defaults_of_windows_have_a_pipe_and_a_drive() {
         let pipe = "criSocket: npipe:////./pipe/containerd-containerd\n";
-        let join = print::join_defaults("WIN1", System::Windows).unwrap();
+        let join = print::join_defaults("WIN1", System::Windows, crate::api::PublishedSecrets::Used).unwrap();
         assert!(
             join.contains("\ncaCertPath: C:/etc/kubernetes/pki/ca.crt\n") && join.contains(pipe),
             "{join}"

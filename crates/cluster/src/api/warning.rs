@@ -65,6 +65,8 @@ pub enum WarningCode {
     DeprecatedVersion,
     /// An obsolete field or value in a file whose API version is no longer supported.
     OldFile,
+    /// A token or a key from the documentation of Kubernetes.
+    PublishedSecret,
 }
 
 /// What kubeadm prints before the sentence of a warning.

@@ -200,7 +200,8 @@ fn unusual(document: &Value, version: &str, usual_dns: Option<&str>) -> Option<V
     let kind = document["kind"].as_str().filter(|kind| DOCUMENTS.contains(kind))?;
     let minor = version.parse::<cluster::api::version::KubernetesVersion>().map_or(u64::MAX, |it| it.minor);
     let components: Vec<_> = print::find_component(kind).into_iter().collect();
-    let defaults = print::init_defaults(Release::nearest(minor), &components, cluster::api::System::Linux);
+    let (system, published) = (cluster::api::System::Linux, cluster::api::PublishedSecrets::LeftOut);
+    let defaults = print::init_defaults(Release::nearest(minor), &components, system, published);
     let defaults = yaml::parse_documents(&defaults).unwrap_or_default();
     let usual = defaults.iter().map(|usual| usual.root.to_json()).find(|usual| usual["kind"] == kind)?;
     let Value::Object(mut fields) = difference(document, &usual)? else { return None };

@@ -12,7 +12,7 @@ use cluster::api::token::BootstrapTokenString;
 use cluster::api::v1beta4::types::ApiEndpoint;
 use cluster::api::version::{KubernetesVersion, VersionError, VersionRequest, check_control_plane_version};
 use cluster::api::{
-    ConfigError, CriSockets, Documents, Experimental, InitDraft, Policy, ResolveFacts, StoredConfiguration,
+    ConfigError, CriSockets, Documents, Experimental, InitDraft, Policy, PublishedSecrets, ResolveFacts, StoredConfiguration,
     Strictness, System, Valid, Warning, WarningCode,
 };
 use cluster::kube::FetchError;
@@ -74,6 +74,9 @@ pub enum LoadError {
     Version(#[from] VersionError),
     #[error("couldn't generate random token")]
     Randomness(#[from] pki::RandomnessError),
+    /// The command line has a token or a key from the documentation.
+    #[error("this {secret} is an example from the documentation of Kubernetes, so everybody knows it")]
+    Published { secret: &'static str },
 }
 
 impl Explain for LoadError {
@@ -90,6 +93,7 @@ impl Explain for LoadError {
         match self {
             Self::NoAddress { .. } | Self::BindAddress { .. } => Code("config.no-address"),
             Self::Version(_) => Code("config.version"),
+            Self::Published { .. } => Code("config.published-secret"),
             Self::Randomness(_) => Code("host.randomness"),
             Self::NoFile { .. } | Self::Unreadable { .. } | Self::NotText { .. } => Code("config.file"),
             Self::Config(_) | Self::OtherRelease { .. } | Self::Newer(_) | Self::Host(_) => self.inner_code(),
@@ -116,6 +120,7 @@ impl Explain for LoadError {
                  localAPIEndpoint.advertiseAddress in the file"
                     .into(),
             ),
+            Self::Published { .. } => Some("leave it out, and a random one is generated".into()),
             Self::Version(_) => Some("use a version such as v1.37.0, or a label such as stable-1".into()),
             _ => self.inner()?.help(),
         }
@@ -138,7 +143,24 @@ impl Explain for LoadError {
 pub fn policy(context: Context<'_>, experimental: Experimental) -> Policy {
     let is_strict = context.does(Difference::RefusesUnknownFields);
     let strictness = if is_strict { Strictness::Refuse } else { Strictness::Warn };
-    Policy::new(strictness, experimental, context.release)
+    Policy { published: published_secrets(context), ..Policy::new(strictness, experimental, context.release) }
+}
+
+/// What happens to the tokens and the key of the documentation in a file.
+pub fn published_secrets(context: Context<'_>) -> PublishedSecrets {
+    if context.does(Difference::AvoidsPublishedSecrets) { PublishedSecrets::LeftOut } else { PublishedSecrets::Used }
+}
+
+/// The draft of `init` from the file, or from the flags if there is none. In a file, a published secret is a placeholder. On the
+/// command line it is refused, because the caller goes on to use the value.
+pub(crate) fn init_draft(context: Context<'_>, file: Option<&Path>, of_flags: InitDraft) -> Result<InitDraft, LoadError> {
+    let mut draft = draft(context, file, of_flags, InitDraft::load)?;
+    if published_secrets(context) == PublishedSecrets::LeftOut
+        && let Some(secret) = draft.remove_published_secrets().pop()
+    {
+        return Err(LoadError::Published { secret });
+    }
+    Ok(draft)
 }
 
 /// Reads and splits a configuration file.
@@ -369,6 +391,30 @@ mod tests {
         // The release server is unreachable here.
         check(CalledAs::Kubeadm, KUBERNETES_VERSION, &older, &format!("v{release}"));
         check(CalledAs::Kubewright, KUBERNETES_VERSION, "Kubernetes v1.30.0\n", &format!("v{release}"));
+    }
+
+    #[test]
+    fn published_secrets_are_replaced_in_a_file_and_refused_as_flags() {
+        let file = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n\
+            bootstrapTokens: [{token: abcdef.0123456789abcdef}, {token: 9a08jv.c0izixklcxtmnze7}, {token: mine00.0123456789abcdef}]\n\
+            certificateKey: e6a2eb8581237ab72a4f494f30285ec12a9694d750b9785706a83bfcbbbd2204\n";
+        let load = |called_as, file_name: Option<&str>, of_flags: InitDraft| {
+            let mut testbed = Testbed::new(FakeHost::ready());
+            testbed.machine.file("/init.yaml", file);
+            testbed.called_as = called_as;
+            let (draft, _) = testbed.run(async |context| init_draft(context, file_name.map(Path::new), of_flags));
+            (draft, testbed.warnings().len())
+        };
+        let empty = || InitDraft::new(Release::newest(), Default::default(), Default::default());
+        let (replaced, warnings) = load(CalledAs::Kubewright, Some("/init.yaml"), empty());
+        let replaced = replaced.unwrap();
+        assert_eq!((replaced.tokens_wanted(), &*replaced.init.certificate_key, warnings), (2, "", 3));
+
+        let (used, warnings) = load(CalledAs::Kubeadm, Some("/init.yaml"), empty());
+        let used = used.unwrap();
+        assert_eq!((used.tokens_wanted(), warnings), (0, 0));
+        assert!(load(CalledAs::Kubeadm, None, used.clone()).0.is_ok());
+        assert!(matches!(load(CalledAs::Kubewright, None, used).0, Err(LoadError::Published { .. })));
     }
 
     #[test]

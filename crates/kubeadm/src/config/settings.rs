@@ -73,7 +73,7 @@ pub async fn load_or_default(
     runtimes: Runtimes,
 ) -> Result<InitConfiguration, LoadError> {
     let of_flags = InitDraft::new(context.release, flags.init, flags.cluster);
-    let draft = load::draft(context, file, of_flags, InitDraft::load)?;
+    let draft = load::init_draft(context, file, of_flags)?;
     let mut facts = load::resolve_facts(context.host, runtimes.sockets(context.host))?;
     facts.new_tokens = load::new_tokens(&draft)?;
     facts.kubernetes_version = labels.version(context, &draft).await?;

@@ -111,6 +111,10 @@ pub enum Difference {
     /// - kubewright: they do not warn
     /// - why: some Pod networks replace kube-proxy
     AcceptsNoKubeProxy,
+    /// - kubeadm: prints and installs the example token of its documentation, and prints a configuration for `join` that does not check the CA
+    /// - kubewright: prints neither; replaces the documentation's tokens and certificate key in a file, and refuses them as arguments
+    /// - why: everybody who reaches the API server could add a node
+    AvoidsPublishedSecrets,
     /// - kubeadm: `config validate` checks each document
     /// - kubewright: it also makes the checks of `init` and `join` that need no host
     /// - why: a valid file should work

@@ -42,7 +42,7 @@ pub(super) async fn load(
         draft: InitDraft::new(context.release, request.init.clone(), request.cluster.clone()),
         pods: Vec::new(),
     });
-    let mut draft = load::draft(context, request.config.as_deref(), of_flags, InitDraft::load)?;
+    let mut draft = load::init_draft(context, request.config.as_deref(), of_flags)?;
     draft.cluster.proxy.disabled |= request.network.as_ref().is_some_and(Source::replaces_kube_proxy);
     let networking = &mut draft.cluster.networking;
     if request.network.is_some() && networking.pod_subnet.is_empty() {

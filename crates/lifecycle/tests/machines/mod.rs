@@ -41,7 +41,7 @@ static DEAD_SERVER: LazyLock<String> = LazyLock::new(|| {
 pub fn empty() -> FakeHost {
     let node = format!(
         "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\nlocalAPIEndpoint: {{advertiseAddress: {ADDRESS}}}\n\
-         nodeRegistration: {{name: vm, criSocket: '{SOCKET}'}}\nbootstrapTokens: [{{token: abcdef.0123456789abcdef}}]"
+         nodeRegistration: {{name: vm, criSocket: '{SOCKET}'}}\nbootstrapTokens: [{{token: tested.0123456789abcdef}}]"
     );
     let mut machine = FakeHost::ready();
     machine.file(CONFIG, format!("{node}\n---\n{CLUSTER}"));

@@ -79,9 +79,10 @@ fn printed_defaults_satisfy_the_schemas() {
             Release::newest(),
             &[&kubelet::COMPONENT, &kube_proxy::COMPONENT],
             System::Linux,
+            crate::api::PublishedSecrets::LeftOut,
         ),
     );
-    check("join", &print::join_defaults("node", System::Linux).unwrap());
+    check("join", &print::join_defaults("node", System::Linux, crate::api::PublishedSecrets::Used).unwrap());
     check("reset", &print::reset_defaults(System::Linux).unwrap());
     check("upgrade", &print::upgrade_defaults().unwrap());
 }

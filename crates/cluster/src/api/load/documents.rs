@@ -2,6 +2,7 @@
 
 use serde::de::DeserializeOwned;
 
+use crate::api::PublishedSecrets;
 use crate::api::api_version::Support;
 use crate::api::documents::{ConfigDocument, Documents};
 use crate::api::error::{BadDocument, ConfigError, PlacedType};
@@ -53,6 +54,7 @@ pub struct Policy {
     pub experimental: Experimental,
     pub old: Old,
     pub deprecated: Deprecated,
+    pub published: PublishedSecrets,
     /// The kubeadm release whose rules apply.
     pub release: &'static Release,
 }
@@ -60,7 +62,8 @@ pub struct Policy {
 impl Policy {
     /// The policy of commands that change a node: refuse unsupported API versions, and warn about deprecated ones.
     pub const fn new(strictness: Strictness, experimental: Experimental, release: &'static Release) -> Self {
-        Self { strictness, experimental, old: Old::Refused, deprecated: Deprecated::Warned, release }
+        let (old, deprecated, published) = (Old::Refused, Deprecated::Warned, PublishedSecrets::Used);
+        Self { strictness, experimental, old, deprecated, published, release }
     }
 }
 

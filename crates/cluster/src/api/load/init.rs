@@ -4,6 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::Origin;
 use super::documents::{Inspection, Policy, read_json, read_typed};
+use crate::api::PublishedSecrets;
 use crate::api::component::{COMPONENTS, Component};
 use crate::api::documents::{ConfigDocument, Documents};
 use crate::api::error::{ConfigError, PlacedType};
@@ -92,6 +93,14 @@ impl InitDraft {
         }
         let mut draft = Self::new(policy.release, init.unwrap_or_default(), cluster.unwrap_or_default());
         draft.origin = Origin::of(documents);
+        if policy.published == PublishedSecrets::LeftOut {
+            for secret in draft.remove_published_secrets() {
+                let text = format!(
+                    "{source} has a {secret} from the documentation of Kubernetes, which everybody knows; a random one takes its place"
+                );
+                warnings.push(Warning::new(WarningCode::PublishedSecret, text));
+            }
+        }
         for component in COMPONENTS {
             let given = documents.documents.iter().find(|document| document.gvk.group == component.group);
             if let Some(document) = given {

@@ -67,8 +67,8 @@ const PRINT_DEFAULTS: Command = Command::group(
     ],
 );
 
-const DEFAULTS: &str = r#"Prints a configuration file in which every field has its default value. Placeholders such as the token
-"abcdef.0123456789abcdef" are used where a real value would be generated."#;
+const DEFAULTS: &str = "Prints a configuration file in which every field has its default value. Replace the placeholders, such as the \
+    node's address. 'token create --print-join-command' prints the token and the CA hash for a joining node.";
 
 const MIGRATE: &[Flag] = &[
     Flag::text("old-config", "", "Path to the file to convert. Required."),

@@ -53,8 +53,7 @@ pub const INIT: Command = Command::run(
             Flag::text(
                 "token",
                 "",
-                "Bootstrap token for joining nodes, of the form [a-z0-9]{6}\\.[a-z0-9]{16}, such as \
-                 abcdef.0123456789abcdef.",
+                "Bootstrap token for joining nodes, of the form [a-z0-9]{6}\\.[a-z0-9]{16}. Default: a random one.",
             ),
             Flag::duration("token-ttl", GoDuration::from_hours(24), TTL_USAGE),
             Flag::text(

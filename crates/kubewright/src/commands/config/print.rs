@@ -3,6 +3,7 @@
 use cluster::api::System;
 use cluster::api::print::{find_component, init_defaults, join_defaults, reset_defaults, upgrade_defaults};
 use host::Code;
+use kubeadm::config::load::published_secrets;
 
 use crate::cli::names;
 use crate::cli::task::Defaults;
@@ -16,7 +17,7 @@ pub fn run(command: &Command<'_>, what: Defaults) -> Result<(), Failure> {
         Defaults::Init => init(command, system)?,
         Defaults::Join => {
             let facts = command.context.host.facts().map_err(|e| Failure::of(&e))?;
-            join_defaults(&facts.host_name, system).map_err(|e| Failure::of(&e))?
+            join_defaults(&facts.host_name, system, published_secrets(command.context)).map_err(|e| Failure::of(&e))?
         }
         Defaults::Reset => reset_defaults(system).map_err(|e| Failure::of(&e))?,
         Defaults::Upgrade => upgrade_defaults().map_err(|e| Failure::of(&e))?,
@@ -32,5 +33,5 @@ fn init(command: &Command<'_>, system: System) -> Result<String, Failure> {
         let help = "choose from: KubeProxyConfiguration, KubeletConfiguration";
         Failure::invalid(Code("usage.component"), e.to_string(), Some(help.into()))
     })?;
-    Ok(init_defaults(command.context.release, &components, system))
+    Ok(init_defaults(command.context.release, &components, system, published_secrets(command.context)))
 }
