@@ -17,6 +17,7 @@ use lifecycle::endpoint::proxy::shutdown_delay_for;
 use lifecycle::protocol::Invitation;
 use lifecycle::settings::features::requests::LinkApiServerFiles;
 use lifecycle::settings::own_settings::Phase;
+use lifecycle::settings::own_settings::requests::CompareOwnSettings;
 use lifecycle::settings::shared_settings::requests::{
     AddCertificateNames, AnnounceSettings, CompareSettings, HasOlderManifests, RecordSettingsApplied,
     RememberFields, RememberSettings,
@@ -292,7 +293,13 @@ impl Fleet<'_> {
             site.connection.query(&AddCertificateNames)?;
         }
         // The control plane is updated separately from the kubelet, which may reject the new settings.
-        if member.query(&HasOlderManifests { node: node() })? {
+        let lacks_plugins = site.host.role == Role::ControlPlane
+            && !site
+                .connection
+                .query(&CompareOwnSettings(self.file.own_settings(site.host)))?
+                .missing_plugins
+                .is_empty();
+        if lacks_plugins || member.query(&HasOlderManifests { node: node() })? {
             self.repeat(site, Phase::ControlPlane)?;
         }
         if !self.file.files.is_empty() {

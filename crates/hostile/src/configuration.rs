@@ -1,8 +1,8 @@
 //! Configuration files as a release reads them, and the configuration that clusters store.
 
 use cluster::api::{
-    ConfigError, CriSockets, Documents, Experimental, InitDraft, Old, Policy, ResolveFacts,
-    StoredComponent, StoredConfiguration, Strictness, System, Warning, file,
+    ConfigError, CriSockets, Documents, Experimental, InitDraft, Old, Policy, ResolveFacts, StoredComponent,
+    StoredConfiguration, Strictness, System, Warning, file,
 };
 use cluster::release::Release;
 use host::Explain;

@@ -228,8 +228,12 @@ fn print_defaults(case: &Case<'_>, facts: &ResolveFacts) -> Result<String, Confi
         case.command.iter().flat_map(|word| word.split(',')).filter(|word| word.ends_with("Configuration"));
     let components: Vec<&Component> = kinds.map(|kind| print::find_component(kind).unwrap()).collect();
     match case.command[1] {
-        "init-defaults" => Ok(print::init_defaults(recorded(), &components, facts.system, super::PublishedSecrets::Used)),
-        "join-defaults" => print::join_defaults(&facts.host_name, facts.system, super::PublishedSecrets::Used),
+        "init-defaults" => {
+            Ok(print::init_defaults(recorded(), &components, facts.system, super::PublishedSecrets::Used))
+        }
+        "join-defaults" => {
+            print::join_defaults(&facts.host_name, facts.system, super::PublishedSecrets::Used)
+        }
         "reset-defaults" => print::reset_defaults(facts.system),
         _ => print::upgrade_defaults(),
     }

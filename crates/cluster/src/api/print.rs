@@ -32,7 +32,12 @@ pub fn find_component(kind: &str) -> Result<&'static Component, UnknownComponent
 }
 
 /// The default configuration of `init`, followed by the default configuration of each of `components`.
-pub fn init_defaults(release: &'static Release, components: &[&Component], system: System, published: PublishedSecrets) -> String {
+pub fn init_defaults(
+    release: &'static Release,
+    components: &[&Component],
+    system: System,
+    published: PublishedSecrets,
+) -> String {
     let mut draft = InitDraft::new(
         release,
         InitConfiguration {
@@ -62,7 +67,11 @@ pub fn init_defaults(release: &'static Release, components: &[&Component], syste
 }
 
 /// The default configuration of `join`, for a host of that name.
-pub fn join_defaults(host_name: &str, system: System, published: PublishedSecrets) -> Result<String, ConfigError> {
+pub fn join_defaults(
+    host_name: &str,
+    system: System,
+    published: PublishedSecrets,
+) -> Result<String, ConfigError> {
     let draft = JoinDraft::new(JoinConfiguration {
         discovery: Discovery {
             bootstrap_token: Some(BootstrapTokenDiscovery {

@@ -12,7 +12,7 @@ use lifecycle::settings::shared_settings;
 
 use super::versions::{Versions, is_far, reports_older, versions};
 use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Note, Remnant, Step, authority, member};
-use crate::drift::{self, differences};
+use crate::drift::{self, Difference, Kind, differences};
 use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
 
@@ -381,7 +381,18 @@ impl<'a> View<'a> {
             ..Step::new(&host.name, Action::ConfigureCluster)
         });
         let follows = node.has_old_settings || shared_settings::is_concerned(edits, node.is_control_plane);
-        let follow = follows.then(|| Step::new(&host.name, Action::ConfigureNode));
+        let missing_plugins = self.seen.own.get(&host.name).into_iter().flat_map(|own| &own.missing_plugins);
+        let enabled = |plugin| {
+            Difference::new(
+                Kind::Setting,
+                &format!("admission plugin {plugin}"),
+                Some("off".into()),
+                Some("on".into()),
+            )
+        };
+        let changes: Vec<Difference> = missing_plugins.map(enabled).collect();
+        let follow = (follows || !changes.is_empty())
+            .then(|| Step { changes, ..Step::new(&host.name, Action::ConfigureNode) });
         change.into_iter().chain(follow).collect()
     }
 

@@ -12,8 +12,8 @@ use cluster::api::token::BootstrapTokenString;
 use cluster::api::v1beta4::types::ApiEndpoint;
 use cluster::api::version::{KubernetesVersion, VersionError, VersionRequest, check_control_plane_version};
 use cluster::api::{
-    ConfigError, CriSockets, Documents, Experimental, InitDraft, Policy, PublishedSecrets, ResolveFacts, StoredConfiguration,
-    Strictness, System, Valid, Warning, WarningCode,
+    ConfigError, CriSockets, Documents, Experimental, InitDraft, Policy, PublishedSecrets, ResolveFacts,
+    StoredConfiguration, Strictness, System, Valid, Warning, WarningCode,
 };
 use cluster::kube::FetchError;
 use cluster::release::Release;
@@ -148,12 +148,20 @@ pub fn policy(context: Context<'_>, experimental: Experimental) -> Policy {
 
 /// What happens to the tokens and the key of the documentation in a file.
 pub fn published_secrets(context: Context<'_>) -> PublishedSecrets {
-    if context.does(Difference::AvoidsPublishedSecrets) { PublishedSecrets::LeftOut } else { PublishedSecrets::Used }
+    if context.does(Difference::AvoidsPublishedSecrets) {
+        PublishedSecrets::LeftOut
+    } else {
+        PublishedSecrets::Used
+    }
 }
 
 /// The draft of `init` from the file, or from the flags if there is none. In a file, a published secret is a placeholder. On the
 /// command line it is refused, because the caller goes on to use the value.
-pub(crate) fn init_draft(context: Context<'_>, file: Option<&Path>, of_flags: InitDraft) -> Result<InitDraft, LoadError> {
+pub(crate) fn init_draft(
+    context: Context<'_>,
+    file: Option<&Path>,
+    of_flags: InitDraft,
+) -> Result<InitDraft, LoadError> {
     let mut draft = draft(context, file, of_flags, InitDraft::load)?;
     if published_secrets(context) == PublishedSecrets::LeftOut
         && let Some(secret) = draft.remove_published_secrets().pop()
@@ -402,7 +410,8 @@ mod tests {
             let mut testbed = Testbed::new(FakeHost::ready());
             testbed.machine.file("/init.yaml", file);
             testbed.called_as = called_as;
-            let (draft, _) = testbed.run(async |context| init_draft(context, file_name.map(Path::new), of_flags));
+            let (draft, _) =
+                testbed.run(async |context| init_draft(context, file_name.map(Path::new), of_flags));
             (draft, testbed.warnings().len())
         };
         let empty = || InitDraft::new(Release::newest(), Default::default(), Default::default());

@@ -215,9 +215,9 @@ pub enum Difference {
     /// - kubewright: it gives this advice only if there is none, and names further steps, as `upgrade apply` does
     /// - why: `init --network` may have installed it
     NamesNextSteps,
-    /// - kubeadm: prints join commands for `kubeadm`
-    /// - kubewright: adds `--hardened` to them if the cluster is hardened
-    /// - why: `kubeadm join` has no such flag
+    /// - kubeadm: gives the files of a joining worker node their usual modes
+    /// - kubewright: in a hardened cluster, restricts them, and adds `--hardened` to the join commands that it prints
+    /// - why: every user of the host could read the kubelet's configuration
     JoinsHardened,
     /// - kubeadm: `token create` does not look at the nodes
     /// - kubewright: it counts them, and warns from 4000 on
@@ -239,6 +239,10 @@ pub enum Difference {
     /// - kubewright: does not warn if the endpoint is its proxy, `127.0.0.1:7443`
     /// - why: the proxy and the API server cannot share a port
     AcceptsProxyPort,
+    /// - kubeadm: a value for `enable-admission-plugins`, `controllers` or etcd's `feature-gates` replaces the default list
+    /// - kubewright: `NodeRestriction` and the other defaults stay, unless you turn them off by name
+    /// - why: one more admission plugin would let every kubelet change other nodes
+    KeepsListDefaults,
 
     // Trust in a cluster that a node joins
     /// - kubeadm: trusts all CAs of the cluster if one of them is pinned

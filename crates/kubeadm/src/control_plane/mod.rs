@@ -4,6 +4,7 @@ pub(crate) mod artifacts;
 pub mod certificate_timers;
 pub mod edits;
 pub mod hardened;
+pub mod list_defaults;
 pub mod node_files;
 pub mod plan;
 pub(crate) mod replaced_files;

@@ -220,8 +220,10 @@ impl<'a> Join<'a> {
         }
         let is_control_plane = config.control_plane.is_some();
         // DIFFERS: kubeadm does not write the audit policy, without which the API server of a hardened cluster cannot start.
+        let follows_cluster =
+            is_control_plane || (context.does(Difference::JoinsHardened) && context.host.windows().is_none());
         let is_hardened =
-            self.hardened || (is_control_plane && hardened::is_complete_in(&discovered.cluster.cluster));
+            self.hardened || (follows_cluster && hardened::is_complete_in(&discovered.cluster.cluster));
         let hardening = is_hardened.then(|| hardened::plan(context.host, is_control_plane)).transpose()?;
         match &config.control_plane {
             Some(node) => {

@@ -34,11 +34,13 @@ pub(crate) use patches::load_patches;
 pub use printed::print_addons;
 pub use told::PhaseEvents;
 
+use super::list_defaults;
 use super::plan::AuthorityKeys;
 use crate::actions::host::etcd_user::{self, RunAs};
 use crate::actions::host::system_users;
 use crate::config::selection::Selection;
 use crate::context::event::{Notice, Warning};
+use crate::observed::manifest::Manifest;
 use crate::{Context, Difference};
 
 /// An object that `init` creates.
@@ -261,6 +263,12 @@ impl Renderer<'_> {
         // This follows the patches, because a patch may add the etcd for events.
         if self.context.does(Difference::SurvivesLossOfEvents) {
             pod = pod.surviving_loss_of_events();
+        }
+        if self.context.does(Difference::KeepsListDefaults) {
+            let mut manifest = Manifest::of(pod.document.clone(), pod.component);
+            if list_defaults::restore(&mut manifest) {
+                pod.document = manifest.pod().clone();
+            }
         }
         if self.context.does(Difference::ChecksPatches) {
             pod.check().map_err(in_phase(phase))?;

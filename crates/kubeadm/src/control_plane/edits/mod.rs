@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use self::sorting::{Fate, Versions};
 use super::artifacts::{self, Artifacts, Unrendered};
+use super::list_defaults;
 use super::plan::AuthorityKeys;
 use crate::config::remembered::former_patches;
 use crate::config::selection::Selection;
@@ -157,15 +158,20 @@ impl Succession<'_> {
                     Manifest::of((*it).clone(), component).image() == old.image()
                         && (is_patched(config) || !note.is_patched)
                 });
+            let generated = noted.or(pod(&former));
             let (merged, sorted) = match (pod(&configured), pod(&stock)) {
                 (Some(configured), Some(stock)) => {
+                    let found = list_defaults::align(
+                        old,
+                        &Manifest::of(generated.unwrap_or(configured).clone(), component),
+                    );
                     let versions = Versions {
-                        generated: noted.or(pod(&former)),
+                        generated,
                         is_noted: noted.is_some(),
                         last: note.generated.as_ref(),
                         configured,
                         stock,
-                        found: old.pod(),
+                        found: found.pod(),
                         new: new.pod(),
                     };
                     versions.sort(&note.kept, edits, changes_version)
@@ -173,6 +179,9 @@ impl Succession<'_> {
                 _ => (new.pod().clone(), Vec::new()),
             };
             let mut merged = Manifest::of(merged, component);
+            if context.does(Difference::KeepsListDefaults) {
+                list_defaults::restore(&mut merged);
+            }
             inherited.findings.extend(findings(new, &sorted, changes_version));
             inherited.findings.extend(self.hold_lifelines(old, &mut merged).await);
             if !context.does(Difference::AsksAboutManifestEdits) && !note.kept.is_empty() {

@@ -22,6 +22,7 @@ use crate::actions::host::files::FileContent;
 use crate::actions::host::system_users::{Owner, UsersError};
 use crate::change::Change;
 use crate::observed::before::KUBELET_UNITS;
+use crate::observed::manifest::Manifest;
 use crate::observed::this_node::has_control_plane;
 use crate::plan::{Step, Survey};
 use crate::situation::names::{AUDIT_LOGS, AUDIT_POLICY};
@@ -30,6 +31,9 @@ use crate::situation::names::{AUDIT_LOGS, AUDIT_POLICY};
 pub const POLICY: &str = include_str!("audit-policy.yaml");
 /// The kubelet's files are for root alone.
 pub(crate) const KUBELET_FILE_MODE: u32 = 0o600;
+
+/// The arguments that tell a hardened API server from one that only has an audit log.
+const TELLING_ARGUMENTS: [&str; 2] = ["kubelet-certificate-authority", "tls-cipher-suites"];
 
 /// The volumes of the API server: name, path, type, and whether it is read-only.
 pub const VOLUMES: [(&str, &str, &str, bool); 2] =
@@ -77,7 +81,13 @@ pub fn is_in(cluster: &ClusterConfiguration) -> bool {
 pub(crate) fn is_complete_in(cluster: &ClusterConfiguration) -> bool {
     let has =
         |name: &str| cluster.api_server.component.extra_args.iter().any(|argument| argument.name == name);
-    is_in(cluster) && has("kubelet-certificate-authority") && has("tls-cipher-suites")
+    is_in(cluster) && TELLING_ARGUMENTS.into_iter().all(has)
+}
+
+/// Like [`is_complete_in`], for the manifest of an API server.
+pub(crate) fn is_in_manifest(api_server: &Manifest) -> bool {
+    VOLUMES.iter().all(|(_, path, ..)| api_server.host_paths().contains(&Path::new(path)))
+        && TELLING_ARGUMENTS.iter().all(|name| api_server.argument(name).is_some())
 }
 
 /// Whether `--hardened` creates this file on every control-plane node.

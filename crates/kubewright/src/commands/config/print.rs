@@ -17,7 +17,8 @@ pub fn run(command: &Command<'_>, what: Defaults) -> Result<(), Failure> {
         Defaults::Init => init(command, system)?,
         Defaults::Join => {
             let facts = command.context.host.facts().map_err(|e| Failure::of(&e))?;
-            join_defaults(&facts.host_name, system, published_secrets(command.context)).map_err(|e| Failure::of(&e))?
+            join_defaults(&facts.host_name, system, published_secrets(command.context))
+                .map_err(|e| Failure::of(&e))?
         }
         Defaults::Reset => reset_defaults(system).map_err(|e| Failure::of(&e))?,
         Defaults::Upgrade => upgrade_defaults().map_err(|e| Failure::of(&e))?,

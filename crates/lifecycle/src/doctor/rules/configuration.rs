@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use cluster::api::ip::Subnet;
 use cluster::artifacts::static_pod::Component;
 use host::Code;
+use kubeadm::control_plane::list_defaults::{self, ListDefault};
 use kubeadm::network::Plugin;
 use kubeadm::observed::manifest::Manifest;
 
@@ -48,6 +49,9 @@ fn arguments(look: &Look<'_>) -> Vec<Fault> {
             ranges.clear();
         }
         names.retain(|name| ranges.iter().all(|(lost, _)| lost != name));
+        let replaced = list_defaults::replaced_in(real);
+        names.retain(|name| replaced.iter().all(|default| default.argument != *name));
+        found.extend((!replaced.is_empty()).then(|| on(look, without_defaults(real.component(), &replaced))));
         // `status` and `cluster plan` report some differences too, with their consequences.
         let disagreements = &look.status.situation.disagreements;
         names.retain(|name| !disagreements.iter().flat_map(|it| &it.arguments).any(|told| told == name));
@@ -123,6 +127,16 @@ fn without_ranges(component: Component, lost: Vec<(&'static str, String)>) -> Fa
     .seen(format!("the stored configuration gives {list}, which {path} lacks"))
     .repair("add the arguments, and keep everything else", "kubewright doctor --fix")
     .repaired_by(Fix::AddArguments(component, lost))
+}
+
+fn without_defaults(component: Component, replaced: &[ListDefault]) -> Fault {
+    let list =
+        Vec::from_iter(replaced.iter().map(|it| format!("{} in --{}", it.entry, it.argument))).join(", ");
+    let message = format!("{} runs without {list}, which nobody has turned off", component.name());
+    Fault::note(part_of(component), Code("doctor.default-replaced"), message).advise(
+        Step::decision("add what is missing, which restarts the component")
+            .running("kubewright upgrade node"),
+    )
 }
 
 /// Only names are shown, because a value may be a secret.

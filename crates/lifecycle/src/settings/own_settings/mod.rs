@@ -12,7 +12,10 @@ pub mod requests;
 
 use std::collections::BTreeMap;
 
+use cluster::artifacts::static_pod::Component;
 use kubeadm::Context;
+use kubeadm::control_plane::list_defaults;
+use kubeadm::observed::manifest::Manifest;
 use serde::{Deserialize, Serialize};
 
 use crate::node::NodeError;
@@ -55,6 +58,8 @@ pub struct OwnChanges {
     pub awaits_restart: bool,
     /// The changed patch files, with their digests as values.
     pub patches: Vec<Altered>,
+    /// The admission plugins that the API server lacks, although nobody has disabled them.
+    pub missing_plugins: Vec<String>,
     pub bundle: BundleChanges,
     /// The stored values of [`OwnSettings::fields`].
     pub fields: BTreeMap<String, String>,
@@ -86,7 +91,10 @@ pub async fn compare_own_settings(
         arguments::compare(context.host, &memory.arguments, &settings.arguments)?;
     let bundle = compare_bundle(context, &memory, settings).await?;
     let next = completed(context, memory.clone(), settings, &bundle)?;
+    let api_server = Manifest::read(context.host, Component::KubeApiServer)?;
+    let missing_plugins = api_server.iter().flat_map(list_defaults::replaced_in);
     Ok(OwnChanges {
+        missing_plugins: missing_plugins.map(|default| default.entry.into()).collect(),
         arguments,
         fixed_arguments,
         awaits_restart: arguments::awaits_restart(context.host),
