@@ -34,7 +34,7 @@ use crate::observed::stacked_etcd::{self, EtcdAccessError};
 use crate::situation::Permit;
 
 /// The file name of the etcd snapshot in the backup directory.
-const SNAPSHOT: &str = "etcd-snapshot.db";
+pub(crate) const SNAPSHOT: &str = "etcd-snapshot.db";
 
 /// The new static Pods, and how to install them.
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@ use cluster::api::internal::ClusterConfiguration;
 use super::static_pods::{self, StaticPods};
 use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::error::ChangeError;
-use crate::observed::manifest_notes::ManifestNotes;
+use crate::observed::manifest_notes::{ManifestNote, ManifestNotes};
 use crate::plan::Touch;
 use crate::situation::records::REPLACE;
 
@@ -18,13 +18,15 @@ pub enum UpgradeChange {
     Renew(Box<ClusterConfiguration>),
     /// Remembers how the new manifests were made.
     Note(ManifestNotes),
+    /// Remembers how the kubelet's new configuration was made.
+    KubeletNote(Box<ManifestNote>),
 }
 
 impl Act for UpgradeChange {
     fn touch(&self) -> Option<Touch> {
         Some(match self {
             Self::StaticPods(pods) => Touch::new(REPLACE, pods.backup.display().to_string()),
-            Self::Note(_) => Touch::new("note", "manifests"),
+            Self::Note(_) | Self::KubeletNote(_) => Touch::new("note", "manifests"),
             Self::Renew(cluster) => Touch::new("renew", &cluster.certificates_dir),
         })
     }
@@ -32,7 +34,7 @@ impl Act for UpgradeChange {
     async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
             Self::StaticPods(pods) => run.progress.tell_all(pods.would_write(run.progress.context.host)),
-            Self::Renew(_) | Self::Note(_) => {}
+            Self::Renew(_) | Self::Note(_) | Self::KubeletNote(_) => {}
         }
         Ok(())
     }
@@ -44,6 +46,9 @@ impl Act for UpgradeChange {
                 static_pods::perform(context, &run.permit()?.clone(), pods, &mut run.api).await
             }
             Self::Note(notes) => Ok(notes.save(context)?),
+            Self::KubeletNote(note) => {
+                Ok(ManifestNotes::load(context)?.with_kubelet(*note.clone()).save(context)?)
+            }
             Self::Renew(cluster) => static_pods::renew(context, cluster, None).await,
         }
     }

@@ -28,6 +28,19 @@ const API_SERVER_START_TIMEOUT: Duration = Duration::from_secs(60);
 /// directory, so a later node does not inherit the record.
 pub const NODE_MEMORY: &str = "/var/lib/kubelet/kubewright";
 
+/// Marks the Nodes that still need changed settings. Its value is `old`, followed by the changed fields of the kubelet.
+pub const OLD_SETTINGS_ANNOTATION: &str = "kubewright.dev/settings";
+
+/// The fields of the kubelet's configuration that a cluster file has changed, and that a Node has not applied yet.
+pub fn changed_kubelet_fields(node: &Value) -> Vec<&str> {
+    node["metadata"]["annotations"][OLD_SETTINGS_ANNOTATION]
+        .as_str()
+        .unwrap_or_default()
+        .split(' ')
+        .skip(1)
+        .collect()
+}
+
 /// Returns the directory that holds the patches behind this node's current manifests while new patches are applied.
 pub fn former_patches_directory() -> PathBuf {
     Path::new(NODE_MEMORY).join("former-patches")

@@ -385,6 +385,14 @@ pub enum Difference {
     /// - kubewright: restarts the kubelet, and restores the old settings if it does not become healthy
     /// - why: a wrong setting shows at once
     TestsKubeletSettings,
+    /// - kubeadm: an upgrade without `--patches` drops the patches of the kubelet's configuration
+    /// - kubewright: keeps the settings that the node has of its own
+    /// - why: a forgotten flag would change how many Pods a node runs, or what it reserves
+    KeepsKubeletSettings,
+    /// - kubeadm: keeps the copies of all upgrades in `/etc/kubernetes/tmp`
+    /// - kubewright: keeps only the newest of each kind
+    /// - why: a copy of etcd's data has all Secrets, also those that were deleted since
+    PrunesUpgradeCopies,
     /// - kubeadm: replaces kube-proxy on one node after the other
     /// - kubewright: on a tenth of the nodes at once
     /// - why: a thousand nodes would take more than an hour

@@ -42,7 +42,7 @@ impl RenderedNodeFiles {
                 .map_err(|e| Diagnostic::of(&e.source).one_line())?;
         Ok(Self {
             manifests: manifests_in(&rendered),
-            kubelet_config: rendered.kubelet.config,
+            kubelet_config: rendered.kubelet.config(),
             kubelet_flags: rendered.kubelet.environment,
         })
     }

@@ -85,7 +85,7 @@ fn overwritten_flags(old: &str, new: &str) -> BTreeSet<String> {
 }
 
 /// The paths of the fields that are set in the kubelet's `old` configuration, and that `new` changes or lacks.
-pub(crate) fn overwritten_fields(old: &str, new: &str) -> Vec<String> {
+fn overwritten_fields(old: &str, new: &str) -> Vec<String> {
     match (yaml::parse(old), yaml::parse(new)) {
         (Ok(old), Ok(new)) => overwritten_below("", &old.root.to_json(), &new.root.to_json()),
         _ => vec![ALL_SETTINGS.to_owned()],

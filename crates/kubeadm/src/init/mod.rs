@@ -255,6 +255,7 @@ impl<'a> Init<'a> {
             inheritance::check_quorum(context, &self.selection, &manifest).await?;
             artifacts.etcd = Some(manifest);
         }
+        let notes = notes.with_kubelet(artifacts.kubelet.note());
         Ok((artifacts, notes))
     }
 

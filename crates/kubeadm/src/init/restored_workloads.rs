@@ -52,8 +52,8 @@ impl Init<'_> {
                 let (kubeconfig, server) = self.kubelet_kubeconfig(artifacts).map_err(failed)?;
                 let [files, mut start, rest] = split(plan).map_err(failed)?;
                 let healthy = KubeletChange::Healthy {
-                    address: artifacts.kubelet.health_address.clone(),
-                    port: artifacts.kubelet.health_port,
+                    address: artifacts.kubelet.health_address(),
+                    port: artifacts.kubelet.health_port(),
                     limit: self.config.timeouts.kubelet_health_check,
                 };
                 start.steps.push(kubelet_step("healthy", healthy));

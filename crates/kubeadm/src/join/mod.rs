@@ -178,7 +178,7 @@ struct Prepared {
     report: JoinReport,
     /// The plan for the certificate timers, which a control-plane node gets after it has joined.
     timers: Option<Plan<Change>>,
-    /// What a control-plane node notes of its manifests.
+    /// What the node notes of its manifests and of its kubelet's configuration.
     notes: Option<ManifestNotes>,
 }
 
@@ -304,7 +304,7 @@ impl<'a> Join<'a> {
         let mut kubelet =
             artifacts::kubelet_artifacts(*context, cluster, host_name, TaintedBy::Kubelet, &patches)?;
         kubelet.told.splice(..0, told);
-        windows::check_settings(*context, &kubelet.config)?;
+        windows::check_settings(*context, &kubelet.config())?;
         let write_ca = authority_is_missing(*context, &self.directories.authority, bootstrap)?;
         let inputs = JoinInputs { write_ca, ..self.inputs(discovered, &kubelet, hardening) };
         Ok(Prepared {
@@ -312,7 +312,7 @@ impl<'a> Join<'a> {
             keys,
             report: JoinReport::Joined,
             timers: None,
-            notes: None,
+            notes: Some(ManifestNotes::default().with_kubelet(kubelet.note())),
         })
     }
 
@@ -339,7 +339,9 @@ impl<'a> Join<'a> {
             keys,
             report,
             timers: self.certificate_timers.then(timers),
-            notes: Some(edits::first_notes(control_plane.artifacts(), cluster)),
+            notes: Some(
+                edits::first_notes(control_plane.artifacts(), cluster).with_kubelet(inputs.kubelet.note()),
+            ),
         })
     }
 

@@ -159,7 +159,7 @@ fn kubelet_start(config: &JoinConfiguration, inputs: &JoinInputs<'_>) -> Vec<Ste
     files.extend(inputs.kubelet.told.iter().cloned().map(Change::Say));
     files.extend([
         written(&kubelet_config),
-        file(kubelet_config, &inputs.kubelet.config),
+        file(kubelet_config, &inputs.kubelet.config()),
         Change::say(Notice::KubeletEnvironment(environment.clone())),
         file(environment, &inputs.kubelet.environment),
         Change::Kubelet(KubeletChange::DefineService),
@@ -169,7 +169,7 @@ fn kubelet_start(config: &JoinConfiguration, inputs: &JoinInputs<'_>) -> Vec<Ste
         let manifests = config.control_plane.is_some();
         let left = inputs.directories.dry_run.clone();
         start.extend(left.map(|directory| Change::say(Notice::DryRunFiles { directory, manifests })));
-        start.push(would_write("config.yaml", &inputs.kubelet.config));
+        start.push(would_write("config.yaml", &inputs.kubelet.config()));
         start.push(would_write("kubeadm-flags.env", &inputs.kubelet.environment));
     } else {
         start.insert(0, Change::say(Notice::StartingKubelet));
@@ -198,8 +198,8 @@ fn wait(config: &JoinConfiguration, inputs: &JoinInputs<'_>) -> Option<Step<Chan
     let kubelet = inputs.kubelet;
     let mut changes = vec![
         Change::Kubelet(KubeletChange::Bootstrapped {
-            address: kubelet.health_address.clone(),
-            port: kubelet.health_port,
+            address: kubelet.health_address(),
+            port: kubelet.health_port(),
             health_limit: config.timeouts.kubelet_health_check,
             kubeconfig: KUBELET_KUBECONFIG.into(),
             limit: config.timeouts.tls_bootstrap,

@@ -10,6 +10,9 @@ use serde_json::Value;
 use crate::Context;
 use crate::notes::{Note, NoteError};
 
+/// The name of the note on the kubelet's configuration. It has the cluster's configuration as `generated`, and the node's as `edited`.
+pub const KUBELET: &str = "kubelet";
+
 /// The notes on each manifest, by component.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ManifestNotes(pub BTreeMap<String, ManifestNote>);
@@ -38,6 +41,12 @@ impl ManifestNotes {
             Err(NoteError::Unreadable(error)) if error.is_denied() && is_other_user() => Ok(Self::default()),
             loaded => loaded.map(Option::unwrap_or_default).map_err(NoteError::into_refusal),
         }
+    }
+
+    /// The notes, with this one on the kubelet's configuration.
+    pub fn with_kubelet(mut self, note: ManifestNote) -> Self {
+        self.0.insert(KUBELET.into(), note);
+        self
     }
 
     /// Stores the notes.

@@ -8,12 +8,11 @@ use std::path::Path;
 use cluster::api::internal::{ClusterConfiguration, InitConfiguration};
 use cluster::artifacts::kubelet::render_instance_config;
 use cluster::artifacts::kubelet_flags::KubeletFlags;
-use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_FLAGS_ENV, KUBELET_INSTANCE_CONFIG, TEMP_DIR};
+use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_FLAGS_ENV, KUBELET_INSTANCE_CONFIG};
 use cluster::release::Practice;
-use host::{HostError, Observe};
+use host::HostError;
 
 use crate::Context;
-use crate::control_plane::replaced_files::overwritten_fields;
 
 const SOCKET: &str = "container-runtime-endpoint";
 /// A kubelet flag that was removed in v1.35.
@@ -80,26 +79,12 @@ impl KubeletFiles {
     }
 }
 
-/// The warning for an upgrade, if the `new` configuration overwrites settings of this kubelet. They may come
-/// from patches, from manual edits, or from an earlier configuration of the cluster. Values can be secret, and are left out.
-pub(super) fn check_overwritten(host: &dyn Observe, new: &str) -> Result<Option<String>, HostError> {
-    let Some(old) = host.read(Path::new(KUBELET_CONFIG))? else { return Ok(None) };
-    let settings = overwritten_fields(&String::from_utf8_lossy(&old), new).join(", ");
-    Ok((!settings.is_empty()).then(|| {
-        format!(
-            "the new KubeletConfiguration overwrites {settings} in {KUBELET_CONFIG}; the old file is saved below \
-             {TEMP_DIR}. If this node needs the old values, keep them in a patch, and run: kubewright upgrade node --patches DIRECTORY"
-        )
-    }))
-}
-
 #[cfg(test)]
 mod tests {
     use cluster::release::Release;
 
     use super::*;
     use crate::testbed::configuration::{INIT, init};
-    use crate::testbed::fake_host::FakeHost;
 
     const FLAGS: &str = "KUBELET_KUBEADM_ARGS=\"--container-runtime-endpoint=unix:///old --pod-infra-container-image=pause --v=2\"\n";
 
@@ -118,19 +103,6 @@ mod tests {
         let mine = "containerRuntimeEndpoint: unix:///x\nmaxPods: 50\n";
         check(36, Some(mine), [Some(mine), None, None]);
         check(37, Some(mine), [Some(mine), None, None]);
-    }
-
-    #[test]
-    fn overwritten_settings_are_named_and_new_ones_are_not() {
-        let warning = |old: &str| {
-            let mut machine = FakeHost::ready();
-            machine.file(KUBELET_CONFIG, old);
-            check_overwritten(&machine, "logging: {format: text, verbosity: 0}\nsyncFrequency: 1m\n").unwrap()
-        };
-        assert_eq!(warning("logging: {verbosity: 0}\nmemorySwap: {}\nsyncFrequency: 0s\n"), None);
-        let patched = warning("logging: {verbosity: 4}\nmaxPods: 50\n").unwrap();
-        assert!(patched.contains("overwrites logging.verbosity, maxPods in"), "{patched}");
-        assert!(warning("a: [").unwrap().contains("overwrites all settings in"));
     }
 
     #[test]

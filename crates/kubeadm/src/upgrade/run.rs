@@ -10,14 +10,14 @@ use super::drain_and_replace::{self, Programs};
 
 use super::error::UpgradeError;
 use super::interrupted::{self, BACKUPS, CERTIFICATES, VERSION, WORDS};
-use super::kubelet_files::{KubeletFiles, check_overwritten};
+use super::kubelet_files::KubeletFiles;
 use super::removals::{self, Removals};
 use super::request::UpgradeRequest;
 use super::resolve::{Upgrade, resolve, stage};
 use super::settings::{self, Settings};
 use super::steps::{ControlPlane, Inputs, plan, static_pod_host};
 use super::versions::Versions;
-use super::{given, guard, kept_sizes, roll_out, waiting_addons, windows_proxy};
+use super::{given, guard, kept_copies, kept_sizes, roll_out, waiting_addons, windows_proxy};
 use crate::actions::act::{DryRun, Executor};
 use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
@@ -34,10 +34,9 @@ use crate::context::event::{Warning, WarningPrefix};
 use crate::control_plane::artifacts::{self, Artifacts};
 use crate::control_plane::edits::Inherited;
 use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, PHASES, Planner, Upload};
-use crate::observed::kubelet_service::KubeletService;
 use crate::observed::{self_hosted, this_node};
 use crate::plan::overlay::Overlay;
-use crate::plan::{Interpreter, Plan, RunError, record_failure, run as carry_out};
+use crate::plan::{Interpreter, Plan, RunError, RunState, record_failure, run as carry_out};
 use crate::situation::{Operation, records};
 use crate::{Context, Difference};
 
@@ -94,10 +93,12 @@ impl<'a> Upgrade<'a> {
         let host_name = context.host.facts()?.host_name;
         let own = KubeletFiles::observe(context, config)?;
         let (instance, tainted_by) = (own.instance.clone(), TaintedBy::MarkControlPlane);
-        let kubelet =
+        let mut kubelet =
             artifacts::kubelet_artifacts_with(context, config, instance, &host_name, tainted_by, &patches)
                 .map_err(|source| UpgradeError::Unrendered { phase: "kubelet-config", source })?;
-        self.warn_of_kubelet_settings(&kubelet.config)?;
+        if selection.includes("kubelet-config") && context.does(Difference::KeepsKubeletSettings) {
+            self.inherit_kubelet_settings(&mut kubelet, request.edits).await?;
+        }
         let run = Run::open(context, records::UPGRADE, guard::take_over(context, Operation::Upgrade).await?)?;
         let goes_on = interrupted::goes_on(&run.earlier, &config.cluster.kubernetes_version);
 
@@ -162,21 +163,6 @@ impl<'a> Upgrade<'a> {
             ControlPlane { artifacts: &rendered, planner: &planner, removals, notes: inherited.notes };
         let steps = plan(&inputs(Some(control_plane)));
         Ok((run, steps))
-    }
-
-    /// Warns if the kubelet does not read its `new` configuration, or loses settings by it.
-    fn warn_of_kubelet_settings(&self, new: &str) -> Result<(), UpgradeError> {
-        let context = self.context;
-        if !self.selection.includes("kubelet-config") || !context.does(Difference::TestsKubeletSettings) {
-            return Ok(());
-        }
-        if let Err(foreign) = KubeletService::observe(context.host).require_config() {
-            let warning = format!("{foreign}, so the cluster's KubeletConfiguration has no effect on it");
-            context.tell(Warning::new(warning).into());
-        } else if let Some(warning) = check_overwritten(context.host, new)? {
-            context.tell(Warning::new(warning).into());
-        }
-        Ok(())
     }
 
     /// Renders this node's control plane for the target version.
@@ -297,6 +283,13 @@ impl<'a> Upgrade<'a> {
         };
         if is_whole && is_over {
             run.end()?;
+        }
+        // A rollback needs the copies of an unfinished upgrade, and counts the others.
+        if outcome.is_ok()
+            && context.does(Difference::PrunesUpgradeCopies)
+            && run.recorded()?.state != RunState::Unfinished
+        {
+            kept_copies::prune(context.host)?;
         }
         Ok(outcome?)
     }

@@ -321,17 +321,18 @@ impl Inputs<'_> {
         changes.push(Change::Kubelet(KubeletChange::DefineService));
         changes.extend(self.kubelet.told.iter().cloned().map(Change::Say));
         changes.push(Change::say(Notice::KubeletConfiguration(current)));
-        changes.push(self.file(layout::KUBELET_CONFIG, &self.kubelet.config));
-        changes.extend(would_write(layout::KUBELET_CONFIG, &self.kubelet.config));
+        changes.push(self.file(layout::KUBELET_CONFIG, &self.kubelet.config()));
+        changes.extend(would_write(layout::KUBELET_CONFIG, &self.kubelet.config()));
         if self.called_as.does(Difference::TestsKubeletSettings) {
             // kubeadm leaves it to the administrator to restart the kubelet with the new configuration.
             changes.push(Change::Kubelet(KubeletChange::Prove(NewSettings {
-                address: self.kubelet.health_address.clone(),
-                port: self.kubelet.health_port,
+                address: self.kubelet.health_address(),
+                port: self.kubelet.health_port(),
                 limit: self.settings.timeouts.kubelet_health_check,
                 former: self.kept_settings.clone().unwrap_or(backup),
             })));
         }
+        changes.push(Change::Upgrade(UpgradeChange::KubeletNote(Box::new(self.kubelet.note()))));
         changes.push(say(UpgradeNotice::KubeletConfigUpgraded));
         Step { id: format!("{PHASE}/files"), phase: PHASE, changes }
     }

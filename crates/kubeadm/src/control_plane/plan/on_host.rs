@@ -263,7 +263,7 @@ impl Planner<'_> {
             notice: None,
         };
         let environment = file("kubeadm-flags.env", &kubelet.environment);
-        let config = file("config.yaml", &kubelet.config);
+        let config = file("config.yaml", &kubelet.config());
         let mut files = vec![
             Change::Host(HostChange::Directory { path: directory.clone(), mode: 0o700 }),
             Change::say(Notice::KubeletEnvironment(environment.path.clone())),
@@ -306,8 +306,8 @@ impl Planner<'_> {
         changes.extend(late);
         changes.extend([
             Change::Kubelet(KubeletChange::Healthy {
-                address: self.inputs.artifacts.kubelet.health_address.clone(),
-                port: self.inputs.artifacts.kubelet.health_port,
+                address: self.inputs.artifacts.kubelet.health_address(),
+                port: self.inputs.artifacts.kubelet.health_port(),
                 limit: timeouts.kubelet_health_check,
             }),
             Change::Component(ComponentChange::Healthy {
@@ -365,7 +365,7 @@ impl Planner<'_> {
         }
         if self.inputs.selection.includes("kubelet-start") {
             let kubelet = &artifacts.kubelet;
-            changes.push(would_write(&format!("{KUBELET_DIR}/config.yaml"), &kubelet.config));
+            changes.push(would_write(&format!("{KUBELET_DIR}/config.yaml"), &kubelet.config()));
             changes.push(would_write(&format!("{KUBELET_DIR}/kubeadm-flags.env"), &kubelet.environment));
         }
         changes

@@ -127,7 +127,7 @@ fn a_node_of_an_earlier_release_has_the_patches_that_were_sent_last() {
         show_former_patches(context).unwrap();
         keep_patches(context, &other.patches).unwrap();
         let former = former_patches(context.host).unwrap();
-        assert_eq!(context.host.list(former.as_ref()).unwrap().unwrap(), [OF_SCHEDULER]);
+        assert_eq!(context.host.list(former.as_ref()).unwrap().unwrap(), [OF_SCHEDULER, OF_KUBELET]);
         let received = Received::Patches { files: other.patches.clone(), phases: vec![Phase::ControlPlane] };
         remember_own_settings(context, received).await.unwrap();
         assert_eq!(former_patches(context.host), None);

@@ -23,7 +23,7 @@ use kubeadm::Context;
 use kubeadm::config::load;
 use kubeadm::config::load::LoadError;
 use kubeadm::config::newer_cluster;
-use kubeadm::config::remembered::Remembered;
+use kubeadm::config::remembered::{OLD_SETTINGS_ANNOTATION, Remembered, changed_kubelet_fields};
 use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::observed::node_object::{is_control_plane, is_windows};
 use kubeadm::secrets::{self, Cover};
@@ -43,7 +43,7 @@ const CLUSTER: &str = "ClusterConfiguration";
 const KUBELET: &str = "KubeletConfiguration";
 const KUBE_PROXY: &str = "KubeProxyConfiguration";
 /// Marks nodes that still need a change. On kube-proxy's Pod template, it triggers a restart.
-const ANNOTATION: &str = "kubewright.dev/settings";
+const ANNOTATION: &str = OLD_SETTINGS_ANNOTATION;
 
 /// Settings that cannot change in a running cluster, or that another command changes.
 const FIXED: [(&str, &[&str]); 2] = [
@@ -178,7 +178,10 @@ pub async fn announce_settings(
         }
         // No run visits a Windows node, so its mark would stay forever.
         if is_concerned(edits, is_control_plane(&node)) && !is_windows(&node) {
-            concerned.push(name);
+            let of_kubelet = edits.iter().filter(|edit| edit.place == KUBELET);
+            let fields = of_kubelet.filter_map(|edit| edit.field.as_deref()?.split(['.', '[']).next());
+            let fields: BTreeSet<&str> = fields.chain(changed_kubelet_fields(&node)).collect();
+            concerned.push((name, Vec::from_iter(["old"].into_iter().chain(fields)).join(" ")));
         }
     };
     client.scan(&path, None, visit).await.map_err(failed)?;
@@ -191,8 +194,8 @@ pub async fn announce_settings(
     }
     memory.pending = edits.iter().filter(|edit| edit.place == KUBE_PROXY).map(|edit| json!(edit)).collect();
     memory.write(&client).await?;
-    for name in concerned {
-        let mark = json!({ "metadata": { "annotations": { ANNOTATION: "old" } } });
+    for (name, value) in concerned {
+        let mark = json!({ "metadata": { "annotations": { ANNOTATION: value } } });
         client.patch_strategic(&path.clone().named(&name), &mark).await.map_err(failed)?;
     }
     Ok(())
