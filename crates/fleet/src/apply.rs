@@ -232,12 +232,6 @@ impl Fleet<'_> {
         self.file.hardened.then_some("--hardened")
     }
 
-    /// Resets the host, even if etcd loses its quorum.
-    pub(crate) fn reset(&self, site: Site<'_>) -> Result<(), FleetError> {
-        site.operate(&["reset", "--yes", "--allow-quorum-loss"], &[])?;
-        self.stop_proxy(site)
-    }
-
     pub(crate) fn stop_proxy(&self, site: Site<'_>) -> Result<(), FleetError> {
         let is_ours = self.file.endpoint.as_ref().is_some_and(|endpoint| endpoint.is_on(site.host));
         if is_ours { site.connection.ask(&["endpoint", "proxy", "stop"], &[]).map(drop) } else { Ok(()) }

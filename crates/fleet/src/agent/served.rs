@@ -57,7 +57,7 @@ serve! {
     lifecycle::settings::requests => [ListNodes, MarkNode],
     lifecycle::settings::features::requests => [
         CompareFeatures, FindFeatures, SetHttpProxy, SetRegistries, HardenHost, TryApiServerFiles, PlaceApiServerFiles,
-        LinkApiServerFiles, PlaceBackupFiles,
+        LinkApiServerFiles, PlaceBackupFiles, ForgetPasswords,
     ],
     lifecycle::settings::own_settings::requests => [
         CompareOwnSettings, CompareBundle, RecordReceived, SetKubeletArguments, SetKubeletLabels,

@@ -237,7 +237,7 @@ impl Restore<'_> {
                 let former = node.query(&SetMemberAside)?;
                 return Ok(json!({ "oldData": former }));
             }
-            Action::Reset => fleet.reset(site),
+            Action::Reset => site.reset_for_restore().and_then(|()| fleet.stop_proxy(site)),
             Action::Halt => node.query(&HaltMember),
             Action::Start => node.query(&StartMemberAndWait),
             Action::Restore => {
@@ -288,7 +288,7 @@ impl Restore<'_> {
                 return Ok((Value::Null, init));
             }
             // An interrupted `init` must not go on with the data of another backup, or of none at all.
-            site.operate(&["reset", "--yes", "--allow-quorum-loss"], &[])?;
+            site.reset_for_restore()?;
             self.nodes.set_feature(site, Action::PlaceFiles)?;
         }
         self.save(&host.name, &record)?;

@@ -447,6 +447,14 @@ pub enum Difference {
     /// - kubewright: refuses to
     /// - why: the cluster would stop
     KeepsQuorum,
+    /// - kubeadm: resets the last control-plane node like any other
+    /// - kubewright: refuses while the cluster has other nodes
+    /// - why: one command in the wrong terminal would delete the cluster
+    KeepsLastControlPlane,
+    /// - kubeadm: leaves the copies of etcd's data that upgrades have made
+    /// - kubewright: deletes them, and the other copies of data and keys that it has made
+    /// - why: they have the Secrets of the cluster that the host has left
+    DeletesCopies,
     /// - kubeadm: stops if it cannot unmount something
     /// - kubewright: removes the rest, and reports the mount at the end
     /// - why: nothing is removed through a mount

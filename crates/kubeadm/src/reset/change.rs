@@ -51,6 +51,8 @@ pub(super) enum ResetChange {
     },
     /// Removes a file.
     Remove(PathBuf),
+    /// Removes a file or a directory with a copy of data or keys.
+    RemoveCopy(PathBuf),
     /// Removes the temporary files that a killed run has left in a directory.
     Sweep(PathBuf),
     /// Removes the users that the control plane ran as.
@@ -81,7 +83,7 @@ impl ResetChange {
             Self::EmptyEtcd { directory } | Self::Empty { directory, .. } => {
                 Touch::new("empty", show(directory))
             }
-            Self::Remove(path) => Touch::new("remove", show(path)),
+            Self::Remove(path) | Self::RemoveCopy(path) => Touch::new("remove", show(path)),
             Self::Sweep(directory) => Touch::new("sweep", show(directory)),
             Self::RemoveUsers => Touch::new("remove-users", "/etc/passwd"),
             Self::RemoveRules => Touch::new("remove-rules", "KUBE-*"),

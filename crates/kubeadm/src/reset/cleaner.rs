@@ -61,6 +61,8 @@ pub(super) struct Cleaner<'a> {
     pub(super) before: Option<Before>,
     /// The warnings about everything that remains, including foreign files, as kubeadm would print them.
     pub(super) left: Vec<String>,
+    /// The paths that have come since `init` or `join`, and stay.
+    pub(super) kept: Vec<PathBuf>,
     /// Something remains that should have been removed.
     pub(super) incomplete: bool,
     /// The mounts that could not be unmounted.
@@ -108,6 +110,11 @@ impl Interpreter for Cleaner<'_> {
                 let failure = host.remove_file(path).err();
                 let cause = failure.map(|e| format!("{path:?} [{}]", reason(self.context.called_as, &e)));
                 self.warn_of("cleanupnode.go:177", "Failed to remove file", cause);
+            }
+            ResetChange::RemoveCopy(path) => {
+                let failure =
+                    features::remove_copy(self.context, path).err().map(|e| Diagnostic::of(&e).one_line());
+                self.warn_of(OWN, "Failed to delete a copy of data or keys", failure);
             }
             ResetChange::Sweep(directory) => {
                 let failure = restore::sweep(host, directory).err().map(|e| Diagnostic::of(&e).one_line());
@@ -215,6 +222,7 @@ impl Cleaner<'_> {
     fn restore_host(&mut self) {
         let Some(before) = &self.before else { return };
         let (kept, failures) = restore::bring_back(self.context.host, before);
+        self.kept.extend(kept.iter().filter(|path| !restore::existed(path, before)).cloned());
         if !kept.is_empty() {
             self.context.tell(Notice::Kept(kept.into_iter().collect()).into());
         }

@@ -38,9 +38,25 @@ pub enum ResetError {
     /// The kubelet's directory is a symbolic link.
     #[error("{link} is a symbolic link to {target}, which Kubewright did not create")]
     ForeignLink { link: PathBuf, target: PathBuf },
+    /// Other nodes would lose their control plane.
+    #[error("this is the last control-plane node, so a reset would delete the cluster, which still has other nodes: {}", some_of(.nodes))]
+    LastControlPlane { nodes: Vec<String> },
+    /// It is not known whether other nodes would lose their control plane.
+    #[error(
+        "this may be the last control-plane node of a cluster with other nodes: neither an API server nor etcd's data on this host lists them"
+    )]
+    NodesUnknown,
     /// Records cannot be removed.
     #[error("cannot delete the records of earlier runs")]
     Record(#[from] crate::plan::RecordError),
+}
+
+fn some_of(nodes: &[String]) -> String {
+    const SHOWN: usize = 5;
+    match nodes.split_at_checked(SHOWN) {
+        Some((shown, rest)) if !rest.is_empty() => format!("{} and {} more", shown.join(", "), rest.len()),
+        _ => nodes.join(", "),
+    }
 }
 
 impl From<ConfigError> for ResetError {
@@ -74,6 +90,7 @@ impl Explain for ResetError {
             Self::NotConfirmed(_) => Code("reset.not-confirmed"),
             Self::NothingToUndo => Code("reset.nothing-to-undo"),
             Self::ForeignLink { .. } => Code("reset.foreign-link"),
+            Self::LastControlPlane { .. } | Self::NodesUnknown => Code("reset.last-control-plane"),
             Self::Record(_) => Code("record.unusable"),
             Self::Load(_) | Self::Phase(_) | Self::Preflight(_) | Self::Host(_) | Self::Change { .. } => {
                 self.inner_code()
@@ -91,6 +108,11 @@ impl Explain for ResetError {
                 "if you need nothing in {}, delete its contents yourself, then run the command again",
                 target.display()
             )),
+            Self::LastControlPlane { .. } | Self::NodesUnknown => Some(
+                "check that this is the right host. Reset the other nodes first, or remove those that are lost \
+                 (kubewright node remove NODE); to delete the cluster anyway, add --allow-quorum-loss"
+                    .into(),
+            ),
             _ => self.inner()?.help(),
         }
     }
@@ -105,7 +127,9 @@ impl Explain for ResetError {
 
     fn exit_status(&self) -> ExitStatus {
         match self {
-            Self::ForeignLink { .. } => ExitStatus::Unsafe,
+            Self::ForeignLink { .. } | Self::LastControlPlane { .. } | Self::NodesUnknown => {
+                ExitStatus::Unsafe
+            }
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
     }

@@ -172,6 +172,19 @@ pub(super) async fn remove_unaided(context: Context<'_>, data: &Path) -> Result<
     })
 }
 
+/// Whether the data in a directory belongs to an etcd that has, or may have, a voting member on another host.
+pub(super) fn has_other_voters(host: &dyn Observe, data: &Path) -> bool {
+    let stored = stored_members(host, data);
+    let voters = Vec::from_iter(stored.iter().filter(|member| !member.is_learner));
+    match EtcdMemberHost::observe(host) {
+        Ok(Some(site)) if stored.is_empty() => {
+            known_here(host, &site, &[]).is_ok_and(|others| !others.is_empty())
+        }
+        Ok(Some(site)) => voters.iter().any(|member| !site.is(member)),
+        Ok(None) | Err(_) => voters.len() > 1,
+    }
+}
+
 /// Succeeds only if the data lists at most one member. Without a manifest, it is unknown which member owns the data, and
 /// how to reach the others.
 fn alone(stored: &[Member]) -> Result<Remaining, MemberError> {

@@ -58,6 +58,18 @@ pub(super) enum EtcdData {
     Unknown,
 }
 
+impl EtcdData {
+    /// The directory on which the member runs, if there is one and it is known.
+    pub fn directory(&self) -> Option<&Path> {
+        match self {
+            Self::Configured(directory) | Self::Guessed(directory) | Self::Moved { real: directory, .. } => {
+                Some(directory)
+            }
+            Self::External | Self::None | Self::Unknown => None,
+        }
+    }
+}
+
 /// Observes the host.
 pub(super) fn observe(
     context: Context<'_>,

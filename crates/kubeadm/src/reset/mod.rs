@@ -1,8 +1,8 @@
 //! `reset` and `undo`: revert what `init` and `join` did to a host.
 //!
 //! As with kubeadm, a reset is best effort: it warns about a failure and continues. It stops only for mounts that remain,
-//! because deleting through them would lose data, and, as `kubewright`, if etcd would lose its quorum. Corresponds to
-//! upstream's `cmd/kubeadm/app/cmd/reset.go`.
+//! because deleting through them would lose data, and, as `kubewright`, if etcd would lose its quorum or other nodes
+//! their control plane. Corresponds to upstream's `cmd/kubeadm/app/cmd/reset.go`.
 
 mod backups;
 pub mod cgroups;
@@ -10,15 +10,16 @@ mod change;
 mod cleaner;
 mod cluster_state;
 mod container_starts;
+mod copies;
 mod error;
 mod etcd_member;
 mod facts;
 mod features;
 mod flannel;
 mod ipvs;
+mod other_nodes;
 mod plan;
 mod plugins;
-mod put_aside;
 mod rehearsal;
 mod request;
 mod restore;
@@ -27,6 +28,7 @@ pub mod unmount;
 mod windows;
 
 use std::io::BufRead;
+use std::path::Path;
 
 use cluster::api::internal::ResetConfiguration;
 use cluster::api::{CriSockets, Experimental, Policy, ResetDraft, ignored_checks};
@@ -38,13 +40,13 @@ pub use request::{ResetReport, ResetRequest};
 
 pub use self::features::end_timers;
 use crate::actions::components::former_control_plane;
+use crate::actions::etcd::member_host::DATA;
 use crate::config::load;
 use crate::config::selection::Selection;
 use crate::config::settings::Runtimes;
 use crate::context::event::{Warning, WarningPrefix};
 use crate::context::question::{Question, Unconfirmed, confirm};
 use crate::observed::kubelet_settings::KubeletSettings;
-use crate::observed::manifest::certificates_dir;
 use crate::observed::this_node;
 use crate::plan::{Fold, Record, RunError, RunState, run as carry_out};
 use crate::preflight::run_checks;
@@ -55,8 +57,9 @@ use crate::{Context, Difference};
 use backups::LeavingSender;
 use change::ResetChange;
 use cleaner::Cleaner;
+use copies::{Copies, Leaving};
+use other_nodes::Standing;
 use plan::plan_reset;
-use put_aside::Authority;
 
 /// The operations whose records a reset reads.
 const RECORDED: [&str; 2] = [INIT, JOIN];
@@ -87,23 +90,51 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     };
     let recorded = recorded.map(|(_, fold)| fold);
     let cluster = cluster_state::observe(context, &request.kubeconfig, &config.timeouts).await;
-    let mut sender = None;
-    if selection.includes("cleanup-node") {
-        features::announce(context, &certificates_dir(context.host));
+    let facts = facts::observe(context, request, &config, cluster.as_ref(), recorded.as_ref())?;
+    let has_run =
+        !request.only_recorded && recorded.as_ref().is_some_and(|fold| fold.state == RunState::Finished);
+    let mut before = recorded.as_ref().and_then(|fold| fold.before.clone());
+    if let Some(before) = before.as_mut().filter(|_| has_run) {
+        restore::forget_restored(before, &facts.certificates_directory);
+    }
+    let cleans = selection.includes("cleanup-node");
+    let mut standing = None;
+    if context.does(Difference::KeepsLastControlPlane) && (cleans || selection.includes("remove-etcd-member"))
+    {
+        let standing = standing.insert(Standing::observe(context, cluster.as_ref(), &facts.etcd_data).await);
+        if !request.allow_quorum_loss {
+            standing.require_no_dependents(context, &facts.etcd_data).await?;
+        }
+    }
+    let (mut copies, mut kept_keys, mut sender, mut farewell) = (Copies::default(), Vec::new(), None, None);
+    if let Some(standing) = standing.filter(|_| cleans && context.does(Difference::DeletesCopies)) {
+        let leaving = Leaving {
+            facts: &facts,
+            undone: recorded.as_ref().filter(|_| request.only_recorded),
+            keeps_data: request.cleanup_tmp_dir == Some(false),
+            has_earlier_data: before
+                .as_ref()
+                .is_some_and(|it| it.existing.keys().any(|path| Path::new(path).ends_with(DATA))),
+            is_last_control_plane: standing.is_last_control_plane,
+        };
+        copies = match Copies::observe(context, &leaving) {
+            // The preflight check refuses other users than root.
+            Err(e) if e.is_denied() && context.host.facts()?.uid != 0 => Copies::default(),
+            found => found?,
+        };
+        kept_keys = features::kept_keys(context, &facts.certificates_directory, copies.needs_encryption_keys);
+        farewell = standing.farewell(context).await;
+    }
+    if cleans {
+        copies.announce(context);
+        features::announce(context, &facts.certificates_directory, &kept_keys);
         sender = LeavingSender::announce(context).await;
     }
     if selection.includes("preflight") {
         ask(context, &config, request.answers)?;
         run_checks::reset(context, &config)?;
     }
-    let facts = facts::observe(context, request, &config, cluster.as_ref(), recorded.as_ref())?;
-    let mut plan = plan_reset(&config, &facts, &|phase| selection.includes(phase));
-    let has_run =
-        !request.only_recorded && recorded.as_ref().is_some_and(|fold| fold.state == RunState::Finished);
-    let mut before = recorded.and_then(|fold| fold.before);
-    if let Some(before) = before.as_mut().filter(|_| has_run) {
-        restore::forget_restored(before, &facts.certificates_directory);
-    }
+    let mut plan = plan_reset(&config, &facts, copies.into_paths(), &|phase| selection.includes(phase));
     if request.only_recorded
         && let Some(before) = &before
     {
@@ -114,15 +145,9 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     }
     if config.dry_run {
         rehearsal::dry_run(context, &plan);
-        return Ok(ResetReport {
-            whole: selection.is_whole(),
-            left: Vec::new(),
-            incomplete: false,
-            node: None,
-        });
+        return Ok(ResetReport { whole: selection.is_whole(), ..ResetReport::default() });
     }
     let permit = Permit::on_host(context, Operation::Reset)?;
-    let authority = Authority::read(context, &facts.certificates_directory)?;
     let mut cleaner = Cleaner {
         context,
         cluster: cluster.as_ref(),
@@ -130,13 +155,10 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         has_left: false,
         emptied_etcd_directories: Vec::new(),
         permit,
-        spared: if facts.careful {
-            features::keys(context, &facts.certificates_directory)
-        } else {
-            Vec::new()
-        },
+        spared: kept_keys.into_iter().flat_map(|(keys, _)| keys).collect(),
         before,
         left: Vec::new(),
+        kept: Vec::new(),
         incomplete: false,
         mounted: None,
     };
@@ -147,9 +169,8 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     if let Some(sender) = sender {
         sender.withdraw(context).await;
     }
-    // Remove the saved kubeconfigs now: without the CA, no later reset could tell which cluster they belong to.
-    if selection.includes("cleanup-node") {
-        put_aside::forget(context, authority.as_ref())?;
+    if let Some(farewell) = farewell {
+        farewell.send(context).await;
     }
     if let Some(still) = cleaner.mounted {
         // Keep the records, so that the command can be repeated.
@@ -161,8 +182,8 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         former_control_plane::forget(context)?;
         features::forget(context)?;
     }
-    let Cleaner { left, incomplete, .. } = cleaner;
-    Ok(ResetReport { whole: selection.is_whole(), left, incomplete, node })
+    let Cleaner { left, kept, incomplete, .. } = cleaner;
+    Ok(ResetReport { whole: selection.is_whole(), left, kept, incomplete, node })
 }
 
 /// The record of the `init` or `join` to undo. A reset also works without one, and never reads it under the name `kubeadm`.

@@ -68,10 +68,11 @@ const KUBELET_NAMES: &[&str] = &[
     "usernamespaces",
 ];
 
-/// Plans a reset. `phases` returns whether a phase is selected.
+/// Plans a reset. `copies` are the further files with data or keys, and `phases` returns whether a phase is selected.
 pub(super) fn plan_reset(
     config: &ResetConfiguration,
     facts: &ResetFacts,
+    copies: Vec<PathBuf>,
     phases: &dyn Fn(&str) -> bool,
 ) -> Plan<ResetChange> {
     let mut steps = Vec::new();
@@ -79,32 +80,23 @@ pub(super) fn plan_reset(
         steps.push(remove_etcd(facts));
     }
     if phases("cleanup-node") {
-        steps.extend(cleanup_node(config, facts));
+        steps.extend(cleanup_node(config, facts, copies));
     }
     Plan { operation: "reset", steps }
 }
 
 fn remove_etcd(facts: &ResetFacts) -> Step<ResetChange> {
     let mut changes = Vec::new();
-    let directory = match &facts.etcd_data {
-        EtcdData::Configured(directory) | EtcdData::Moved { real: directory, .. } => Some(directory),
-        EtcdData::External | EtcdData::None => None,
-        EtcdData::Guessed(directory) => {
-            changes.push(no_configuration());
-            Some(directory)
-        }
-        EtcdData::Unknown => {
-            changes.push(no_configuration());
-            None
-        }
-    };
-    match directory {
+    if matches!(facts.etcd_data, EtcdData::Guessed(_) | EtcdData::Unknown) {
+        changes.push(no_configuration());
+    }
+    match facts.etcd_data.directory() {
         None => changes.push(ResetChange::Tell(Notice::NoEtcdConfiguration.into())),
         Some(directory) => {
             if facts.cluster_known {
-                changes.push(ResetChange::RemoveEtcdMember { data: directory.clone() });
+                changes.push(ResetChange::RemoveEtcdMember { data: directory.into() });
             }
-            changes.push(ResetChange::EmptyEtcd { directory: directory.clone() });
+            changes.push(ResetChange::EmptyEtcd { directory: directory.into() });
         }
     }
     if let EtcdData::Moved { configured, .. } = &facts.etcd_data {
@@ -118,7 +110,11 @@ fn no_configuration() -> ResetChange {
     ResetChange::Tell(warning("removeetcdmember.go:105", message).into())
 }
 
-fn cleanup_node(config: &ResetConfiguration, facts: &ResetFacts) -> Vec<Step<ResetChange>> {
+fn cleanup_node(
+    config: &ResetConfiguration,
+    facts: &ResetFacts,
+    copies: Vec<PathBuf>,
+) -> Vec<Step<ResetChange>> {
     const PHASE: &str = "cleanup-node";
     let inside = |name: &str| PathBuf::from(format!("{KUBERNETES_DIR}/{name}"));
     let changes =
@@ -148,6 +144,11 @@ fn cleanup_node(config: &ResetConfiguration, facts: &ResetFacts) -> Vec<Step<Res
     steps.push(Step { id: "cleanup-node/mounts".into(), phase: PHASE, changes: mounts });
     let pods = ResetChange::RemovePods { cri_socket: facts.cri_socket.clone() };
     steps.push(Step::one("cleanup-node/pods", PHASE, pods));
+    // Some copies are recognized by the CA and by `admin.conf`, so they go first: a killed reset finds them again.
+    if !copies.is_empty() {
+        let changes = copies.into_iter().map(ResetChange::RemoveCopy).collect();
+        steps.push(Step { id: "cleanup-node/copies".into(), phase: PHASE, changes });
+    }
     let certificates = &facts.certificates_directory;
     let chosen = certificates != Path::new(CERTIFICATES_DIR);
     let mut changes = Vec::new();

@@ -34,6 +34,7 @@ fn would(context: Context<'_>, change: &ResetChange) -> Vec<Event> {
         ResetChange::Say(Notice::DeletingFiles(paths)) => {
             vec![format!("Would delete files: {}", list(paths))]
         }
+        ResetChange::RemoveCopy(path) => vec![format!("Would delete {}", show(path))],
         ResetChange::RemovePods { .. } => vec!["Would remove Kubernetes-managed containers".to_owned()],
         ResetChange::RemoveUsers => {
             vec!["Would remove users and groups created for rootless control-plane".to_owned()]

@@ -16,9 +16,9 @@ pub struct ResetRequest<'a> {
     pub force: Option<bool>,
     /// `--dry-run`, if it was given.
     pub dry_run: Option<bool>,
-    /// `--allow-quorum-loss`: delete etcd's data even if the other members lose their quorum.
+    /// `--allow-quorum-loss`: continue even if the other members lose their quorum, or other nodes their control plane.
     pub allow_quorum_loss: bool,
-    /// `--cleanup-tmp-dir`, if it was given.
+    /// `--cleanup-tmp-dir`, if it was given. `false` keeps all earlier copies of etcd's data.
     pub cleanup_tmp_dir: Option<bool>,
     /// `--cert-dir`, if it was given.
     pub certificates_directory: Option<PathBuf>,
@@ -41,12 +41,14 @@ pub struct ResetRequest<'a> {
 }
 
 /// The result of `reset`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResetReport {
     /// The whole operation was run.
     pub whole: bool,
     /// The warnings about everything that remains, including foreign files, as kubeadm would print them.
     pub left: Vec<String>,
+    /// The paths that have come since `init` or `join`, and stay because neither has created them.
+    pub kept: Vec<PathBuf>,
     /// Something remains that should have been removed.
     pub incomplete: bool,
     /// The name of the Node object that remains in the cluster. Only `kubewright` reports it.

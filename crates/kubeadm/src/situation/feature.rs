@@ -22,6 +22,12 @@ pub mod names {
     pub const DRILL_TIMER: &str = "kubewright-etcd-drill";
     /// The settings of backups, and what `cluster apply` has brought for them, in the state directory.
     pub const BACKUPS: &str = "backup";
+    /// The backups that have not reached their target, in the state directory, with a folder for each cluster.
+    pub const UNSENT: &str = "unsent";
+    /// The copies of the keys of scheduled snapshots, in the state directory.
+    pub const SNAPSHOT_KEYS: &str = "snapshot-keys";
+    /// The programs and data of the sandbox, in the state directory.
+    pub const SANDBOX: &str = "sandbox";
     /// Where the API server finds the `files` of a cluster file. On the node, it is a link into [`FILE_VERSIONS`].
     pub const FILES: &str = "/etc/kubernetes/files";
     /// Has a directory for each version of these files.
@@ -53,7 +59,7 @@ pub enum Feature {
 pub struct Owned {
     /// The feature's name in `status`.
     pub name: &'static str,
-    /// Files in the certificate directory that something outside this node may still need. `reset` keeps them, and says so.
+    /// Files in the certificate directory that something outside this node may still need. `reset` keeps them then, and says so.
     pub keys: &'static [&'static str],
     /// Who needs `keys` or `lasting_timers` after a reset, and what to do about them.
     pub after_reset: &'static str,
@@ -65,7 +71,7 @@ pub struct Owned {
     pub kubelet_fields: &'static [&'static str],
     /// Timers that `reset` removes.
     pub timers: &'static [&'static str],
-    /// Timers that outlive a reset, which is also how a broken node is repaired.
+    /// Timers that outlive a reset unless they have a key, because a reset is also how a broken node is repaired.
     pub lasting_timers: &'static [&'static str],
 }
 
@@ -91,8 +97,6 @@ impl Feature {
         match self {
             Self::Encryption => Owned {
                 keys: &[ENCRYPTION_FILE],
-                after_reset: "snapshots and an external etcd may need these keys. Before kubeadm joins \
-                     this host again, replace the file with a current copy",
                 arguments: &[ENCRYPTION_ARGUMENT, ENCRYPTION_RELOAD_ARGUMENT],
                 ..named("encryption")
             },
@@ -105,11 +109,10 @@ impl Feature {
             Self::Renewal => Owned { timers: &[names::RENEWAL_TIMER], ..named("renewal") },
             Self::Snapshots => Owned {
                 lasting_timers: &[names::SNAPSHOT_TIMER],
-                after_reset: "it resumes when this host has a control plane again, and keeps its copy of the key. To end it: kubewright \
-                     etcd snapshot unschedule",
+                after_reset: "it resumes when this host has a control plane again. To end it: kubewright etcd snapshot unschedule",
                 ..named("snapshots")
             },
-            // Unlike snapshots on the node, this ends with a reset: a host that has left must not keep the key to the cluster.
+            // A host that has left must not keep the key to the cluster.
             Self::Backups => Owned {
                 directories: &[names::BACKUPS],
                 timers: &[names::BACKUP_TIMER, names::DRILL_TIMER],

@@ -69,7 +69,10 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         String::new()
     };
     if !command.context.does(Difference::FailsIfIncomplete) || !report.incomplete {
-        command.report(&text, json!({ "result": "done", "left": report.left, "node": report.node }));
+        command.report(
+            &text,
+            json!({ "result": "done", "left": report.left, "kept": report.kept, "node": report.node }),
+        );
         return Ok(());
     }
     if command.output == Output::Text {
@@ -80,7 +83,10 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         "some changes on this host could not be undone",
         Some("fix what the warnings above report, then run the same command again".into()),
     );
-    Err(Failure { came_to: json!({ "left": report.left, "node": report.node }), ..failure })
+    Err(Failure {
+        came_to: json!({ "left": report.left, "kept": report.kept, "node": report.node }),
+        ..failure
+    })
 }
 
 fn closing_words(report: &ResetReport) -> String {

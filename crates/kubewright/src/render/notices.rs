@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use cluster::api::schema::GoDuration;
-use cluster::artifacts::layout::TEMP_DIR;
 use kubeadm::context::event::{NetworkNotice, Notice};
 
 const KUBELET_HELP: &str = "
@@ -300,7 +299,10 @@ pub fn text(notice: &Notice) -> String {
             .into(),
         N::Would(sentence) => format!("[dryrun] {sentence}"),
         N::Question(question) => return question.clone(),
-        N::Kept(paths) => kept(paths),
+        N::Kept(paths) => {
+            let paths = Vec::from_iter(paths.iter().map(|path| path.display().to_string()));
+            format!("[reset] Kept these paths, which init or join did not create: {}", paths.join(", "))
+        }
         N::ResetLeaves => return RESET_LEAVES.into(),
         N::Line(line) => line.clone(),
         N::Upgrade(notice) => return super::upgrade::text(notice),
@@ -329,24 +331,4 @@ Here is one example how you may list all running Kubernetes containers by using 
 \t- 'crictl --runtime-endpoint {cri_socket} logs CONTAINERID'
 "
     )
-}
-
-/// What `reset` has kept. The backups of upgrades are not the user's files, so they get their own sentence.
-fn kept(paths: &[PathBuf]) -> String {
-    let backups = format!("{TEMP_DIR}/kubeadm-");
-    let (backups, others): (Vec<String>, Vec<String>) =
-        paths.iter().map(|path| path.display().to_string()).partition(|path| path.starts_with(&backups));
-    let mut lines = Vec::new();
-    if !others.is_empty() {
-        lines.push(format!(
-            "[reset] Kept these paths, which init or join did not create: {}",
-            others.join(", ")
-        ));
-    }
-    if !backups.is_empty() {
-        lines.push(format!(
-            "[reset] Kept the backups of upgrades in {TEMP_DIR}; --cleanup-tmp-dir deletes them"
-        ));
-    }
-    lines.join("\n")
 }

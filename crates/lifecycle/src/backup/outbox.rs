@@ -1,17 +1,15 @@
-//! The one backup of a cluster that has not reached the target. A reset leaves it on the node.
+//! The one backup of a cluster that has not reached the target.
 
 use std::path::PathBuf;
 
 use host::{HostError, KeepTop};
 use jiff::Timestamp;
 use kubeadm::Context;
+use kubeadm::situation::names::UNSENT;
 use serde::{Deserialize, Serialize};
 use storage::Object;
 
 use super::Copy;
-
-/// The directory, in the state directory, with a folder for each cluster.
-const UNSENT: &str = "unsent";
 
 /// A backup of this node's schedule that has not reached the target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

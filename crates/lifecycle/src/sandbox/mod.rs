@@ -32,7 +32,7 @@ use order::Order;
 pub(crate) use programs::ROOM as PROGRAMS_ROOM;
 
 /// The directory, in the state directory, for programs and encrypted data.
-const DIRECTORY: &str = "sandbox";
+const DIRECTORY: &str = kubeadm::situation::names::SANDBOX;
 const LOCK: &str = "/run/kubewright-sandbox.lock";
 /// A timer's drill must not keep new files from being tried.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(600);

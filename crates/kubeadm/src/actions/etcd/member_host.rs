@@ -125,7 +125,7 @@ impl EtcdMemberHost {
 
     /// The file of the member's database.
     pub fn database(&self) -> PathBuf {
-        self.data().join(DATABASE)
+        database_in(&self.directory)
     }
 
     /// Whether an entry of a member list stands for this member.
@@ -200,6 +200,28 @@ pub(super) fn copies(host: &dyn Observe, directory: &Path) -> Result<Vec<PathBuf
     Ok(copies)
 }
 
+/// Those of the [`copies`] that have exactly the names that Kubewright gives them, each with the time in its name. A user's
+/// `etcd-before-upgrade.db` is none of them.
+pub(crate) fn own_copies(
+    host: &dyn Observe,
+    directory: &Path,
+) -> Result<Vec<(PathBuf, Option<Timestamp>)>, HostError> {
+    let stage = beside(host, directory, STAGE)?;
+    let time = |path: &Path| {
+        let name = path.file_name()?.to_str()?;
+        let (_, rest) = name.rsplit_once(FORMER).or(name.rsplit_once(SAVED))?;
+        let (time, suffix) = rest.split_once('Z')?;
+        let is_own = matches!(suffix, "" | ".db")
+            || suffix.strip_prefix('-').is_some_and(|it| it.parse::<u8>().is_ok());
+        Timestamp::strptime("%Y%m%dT%H%M%S%z", format!("{time}+0000")).ok().filter(|_| is_own)
+    };
+    let dated = copies(host, directory)?.into_iter().map(|path| (time(&path), path));
+    Ok(dated
+        .filter(|(time, path)| time.is_some() || *path == stage)
+        .map(|(time, path)| (path, time))
+        .collect())
+}
+
 /// The copies whose name starts with `begin`, sorted by name.
 pub fn all_beside(host: &dyn Observe, directory: &Path, begin: &str) -> Result<Vec<PathBuf>, HostError> {
     let begin = beside(host, directory, begin)?;
@@ -212,7 +234,12 @@ pub fn all_beside(host: &dyn Observe, directory: &Path, begin: &str) -> Result<V
 
 /// The member list in a data directory. Works while etcd is stopped; empty if the database is damaged.
 pub fn stored_members(host: &dyn Observe, directory: &Path) -> Vec<Member> {
-    snapshot::members_in(host, &directory.join(DATA).join(DATABASE)).unwrap_or_default()
+    snapshot::members_in(host, &database_in(directory)).unwrap_or_default()
+}
+
+/// The file of the database in a data directory.
+pub(crate) fn database_in(directory: &Path) -> PathBuf {
+    directory.join(DATA).join(DATABASE)
 }
 
 /// Moves the data of a data directory aside, and returns its new directory. Does nothing if there is no data.

@@ -25,6 +25,12 @@ pub fn keep(host: &dyn Host, reporter: &dyn Reporter, path: &Path, new: &[u8]) -
     Ok(())
 }
 
+/// The file of which `path` is such a copy.
+pub(crate) fn original(path: &Path) -> Option<PathBuf> {
+    let number = path.extension()?.to_str()?.strip_prefix("former-")?;
+    number.parse::<u32>().ok().map(|_| path.with_extension(""))
+}
+
 fn name(path: &Path, number: u32) -> PathBuf {
     path.with_added_extension(format!("former-{number}"))
 }

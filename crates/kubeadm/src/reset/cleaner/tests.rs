@@ -21,6 +21,7 @@ fn cleaner(context: Context<'_>) -> Cleaner<'_> {
         emptied_etcd_directories: Vec::new(),
         before: None,
         left: Vec::new(),
+        kept: Vec::new(),
         incomplete: false,
         mounted: None,
     }

@@ -218,6 +218,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 ("kubewright reset", "allow-quorum-loss"),
                 ("kubewright reset", "output"),
                 ("kubewright reset", "yes"),
+                ("kubewright reset phase cleanup-node", "allow-quorum-loss"),
                 ("kubewright reset phase preflight", "yes"),
                 ("kubewright reset phase remove-etcd-member", "allow-quorum-loss"),
                 ("kubewright token delete", "output"),

@@ -61,7 +61,7 @@ const AGREED: &[Flag] = &[
 
 const ALLOW_QUORUM_LOSS: Flag = Flag::switch(
     "allow-quorum-loss",
-    "Delete the data of this host's etcd member even if etcd would lose quorum, or if this cannot be checked.",
+    "Continue even if etcd would lose quorum or other nodes their control plane, or if this cannot be checked.",
 )
 .offered(OURS);
 
@@ -87,7 +87,7 @@ const PHASES: &[Command] = &[
     Command::phase(
         "cleanup-node",
         "Stop the kubelet, remove containers and files",
-        &[&[CERT_DIR, CLEANUP_TMP_DIR, CRI_SOCKET, DRY_RUN]],
+        &[&[ALLOW_QUORUM_LOSS, CERT_DIR, CLEANUP_TMP_DIR, CRI_SOCKET, DRY_RUN]],
     )
     .aliases(&["cleanupnode"])
     .takes(Positionals::Any)

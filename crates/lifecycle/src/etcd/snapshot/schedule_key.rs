@@ -8,13 +8,12 @@ use std::path::{Path, PathBuf};
 use host::files::FileSpec;
 use host::{FileKind, HostError, Secret};
 use kubeadm::Context;
+use kubeadm::situation::names::SNAPSHOT_KEYS;
 use pki::BackupKey;
 
 use super::owners::Owners;
 use super::sealed::{SealError, read_key, read_key_text};
 
-/// The directory of the copies, in the state directory. It outlives a reset, as the timer does.
-const DIRECTORY: &str = "snapshot-keys";
 /// The beginning of the comment. The path follows as a JSON string.
 const GIVEN: &str = "# Given to `etcd snapshot schedule` as ";
 
@@ -133,7 +132,7 @@ pub(super) fn remove(context: Context<'_>, copy: &Path) -> Result<(), HostError>
 }
 
 fn directory(context: Context<'_>) -> PathBuf {
-    context.state_directory.join(DIRECTORY)
+    context.state_directory.join(SNAPSHOT_KEYS)
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ mod needed_packages;
 mod network;
 mod obstacles;
 pub(crate) mod parameters;
+pub(crate) mod passwords;
 mod plan;
 pub mod registries;
 pub(crate) mod registries_only;

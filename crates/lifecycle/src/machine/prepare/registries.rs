@@ -97,7 +97,7 @@ pub fn parse_registries(path: &Path, content: &[u8]) -> Result<Registries, Vec<F
 }
 
 /// Returns the directory in which this machine's containerd looks for `hosts.toml` files.
-fn directory(context: Context<'_>) -> Result<PathBuf, PrepareError> {
+pub(super) fn directory(context: Context<'_>) -> Result<PathBuf, PrepareError> {
     let host = context.host;
     let path = Elsewhere::observe(host).map_or_else(|| CONFIG.into(), |elsewhere| elsewhere.config);
     let config = host.read(&path)?.unwrap_or_default();

@@ -11,7 +11,7 @@ use super::{
     set_registries,
 };
 use crate::backup;
-use crate::machine::prepare::http_proxy;
+use crate::machine::prepare::{http_proxy, passwords};
 use crate::protocol::{Agent, Refusal, Request};
 use crate::sandbox::Verdict;
 
@@ -68,6 +68,29 @@ impl Request for SetRegistries {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(set_registries(agent.context, &self.0).await?)
+    }
+}
+
+/// Removes the settings that have passwords from a host that has left the cluster.
+#[derive(Serialize, Deserialize)]
+pub struct ForgetPasswords {
+    pub of_registries: bool,
+    pub of_proxy: bool,
+}
+
+impl Request for ForgetPasswords {
+    type Answer = ();
+    const NAME: &str = "forgetPasswords";
+    const DOING: &str = "removing the passwords of the registries and the HTTP proxy";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        if self.of_registries {
+            passwords::forget_registries(agent.context)?;
+        }
+        if self.of_proxy {
+            passwords::forget_proxy(agent.context).await?;
+        }
+        Ok(())
     }
 }
 

@@ -1,0 +1,129 @@
+//! Tests of which copies a reset deletes.
+
+use std::io;
+
+use cluster::artifacts::kubeconfig::Credentials;
+use pki::{CaSpec, KeyAlgorithm, PrivateKey, Validity};
+
+use super::super::tests::cleanup;
+use super::super::{ResetRequest, run};
+use super::*;
+use crate::CalledAs;
+use crate::testbed::fake_host::FakeHost;
+use crate::testbed::{Testbed, now};
+
+fn authority() -> String {
+    let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap();
+    let validity = Validity { not_before: now(), not_after: now() };
+    pki::issue_ca(&key, &CaSpec { common_name: "kubernetes".into(), validity }).unwrap().to_pem()
+}
+
+/// The first reset may be incomplete, as it is here, where no container runtime responds.
+#[test]
+fn the_first_reset_removes_only_what_opens_this_cluster() {
+    let (own, other) = (authority(), authority());
+    let config = |authority: &str| {
+        let (server, ca) = ("https://10.0.0.1:6443", authority.as_bytes());
+        Kubeconfig::new(server, "kubernetes", "admin", ca, &Credentials::None).render()
+    };
+    let by_file = |path: &str| {
+        format!("{{kind: Config, clusters: [{{name: a, cluster: {{certificate-authority: {path}}}}}]}}")
+    };
+    let mut machine = FakeHost::ready();
+    machine.file("/etc/kubernetes/own/ca.crt", &own);
+    let files = [
+        ("set-aside/a", config(&own), false),
+        ("set-aside/b", by_file("/etc/kubernetes/own/ca.crt"), false),
+        ("set-aside/c", by_file("own/ca.crt"), false),
+        ("set-aside/d", by_file("/srv/ca.crt"), true),
+        ("set-aside/etc_crictl.yaml", "timeout: 1".into(), true),
+        ("fixes/0", config(&own), false),
+        ("fixes/1", config(&other), true),
+    ];
+    let path = |name: &str| format!("/var/lib/kubewright/{name}");
+    for (name, text, _) in &files {
+        machine.file(&path(name), text);
+    }
+    let mut testbed = Testbed::new(machine);
+    testbed.called_as = CalledAs::Kubewright;
+    let (mut answers, certificates) = (io::empty(), Some("/etc/kubernetes/own".into()));
+    let mut request = ResetRequest { certificates_directory: certificates, ..cleanup(&mut answers) };
+    let (report, host) = testbed.run(async |context| run(context, &mut request).await.unwrap());
+    assert!(report.incomplete);
+    for (name, _, stays) in files {
+        assert_eq!(host.exists(Path::new(&path(name))), stays, "{name}");
+    }
+}
+
+/// Resets a host with these files, and compares which of them stay. Returns the warnings.
+#[track_caller]
+fn check(files: &[(&str, bool)], change: impl FnOnce(&mut FakeHost, &mut ResetRequest<'_>)) -> String {
+    let mut testbed = Testbed::new(FakeHost::ready());
+    testbed.called_as = CalledAs::Kubewright;
+    testbed.machine.file("/etc/kubernetes/pki/ca.crt", "");
+    for (path, _) in files {
+        testbed.machine.file(path, "-----BEGIN PRIVATE KEY-----");
+    }
+    let mut answers = io::empty();
+    let mut request = cleanup(&mut answers);
+    change(&mut testbed.machine, &mut request);
+    let (_, host) = testbed.run(async |context| run(context, &mut request).await.unwrap());
+    for (path, stays) in files {
+        assert_eq!(host.exists(Path::new(path)), *stays, "{path}");
+    }
+    testbed.warnings().join("\n")
+}
+
+const ENCRYPTION_KEYS: &str = "/etc/kubernetes/pki/kubewright-encryption.yaml";
+const FORMER_DATA: &str = "/var/lib/etcd-before-20260101T000000Z-2/member/snap/db";
+
+#[test]
+fn a_host_that_leaves_keeps_no_copy_of_etcd_and_no_key_but_those_of_its_users() {
+    let files = [
+        ("/etc/kubernetes/tmp/kubeadm-backup-manifests-2026-01-01-00-00-00/etcd-snapshot.db", false),
+        ("/etc/kubernetes/tmp/mine.db", true),
+        (FORMER_DATA, false),
+        ("/var/lib/etcd-recovery-20260101T000000Z.db", false),
+        ("/var/lib/etcd-restoring/snapshot.db", false),
+        ("/var/lib/etcd-before-upgrade.db", true),
+        ("/var/lib/etcd-recovery-20260101T000000Z.db.mine", true),
+        (ENCRYPTION_KEYS, false),
+        ("/etc/kubernetes/pki/kubewright-encryption.yaml.former-1", false),
+        ("/etc/kubernetes/pki/ca.key.former-2", false),
+        ("/etc/kubernetes/pki/mine.key", true),
+        ("/var/lib/kubewright/snapshot-keys/0123.key", false),
+        ("/var/lib/kubewright/unsent/uid/etcd.tar.age", false),
+        ("/var/lib/kubewright/sandbox/data", false),
+        ("/var/lib/kubewright/before-phases/etcd.yaml.1", false),
+        ("/var/lib/kubewright/fixes/0", false),
+        ("/var/lib/kubewright/fleet/copy.key", false),
+        (ADMIN_KUBECONFIG, false),
+        ("/root/.kube/config", false),
+        ("/home/alice/.kube/config", true),
+    ];
+    let warnings =
+        check(&files, |machine, _| _ = machine.file("/home/alice/.kube/config", "another cluster"));
+    for named in [ENCRYPTION_KEYS, "0123.key", "/var/lib/etcd-recovery-", "/root/.kube/config"] {
+        assert!(warnings.contains(named), "{named}: {warnings}");
+    }
+}
+
+#[test]
+fn a_restore_keeps_the_data_that_it_has_replaced() {
+    check(&[(FORMER_DATA, true), (ENCRYPTION_KEYS, false)], |_, request| {
+        request.cleanup_tmp_dir = Some(false)
+    });
+}
+
+#[test]
+fn the_last_copy_of_the_key_to_an_external_etcd_stays() {
+    let warnings = check(&[(ENCRYPTION_KEYS, true), (FORMER_DATA, true)], |machine, _| {
+        machine.file("/etc/kubernetes/manifests/kube-apiserver.yaml", "spec: {}");
+    });
+    assert!(warnings.contains("the Secrets in the external etcd"), "{warnings}");
+}
+
+#[test]
+fn a_repeated_reset_leaves_the_key_that_the_first_has_kept() {
+    check(&[(ENCRYPTION_KEYS, true)], |machine, _| _ = machine.without_file("/etc/kubernetes/pki/ca.crt"));
+}
