@@ -385,10 +385,10 @@ pub enum Difference {
     /// - kubewright: restarts the kubelet, and restores the old settings if it does not become healthy
     /// - why: a wrong setting shows at once
     TestsKubeletSettings,
-    /// - kubeadm: an upgrade without `--patches` drops the patches of the kubelet's configuration
-    /// - kubewright: keeps the settings that the node has of its own
+    /// - kubeadm: an upgrade without `--patches` drops the node's patches
+    /// - kubewright: uses the node's copy of them, and keeps the other settings that its kubelet has of its own
     /// - why: a forgotten flag would change how many Pods a node runs, or what it reserves
-    KeepsKubeletSettings,
+    KeepsPatches,
     /// - kubeadm: keeps the copies of all upgrades in `/etc/kubernetes/tmp`
     /// - kubewright: keeps only the newest of each kind
     /// - why: a copy of etcd's data has all Secrets, also those that were deleted since

@@ -25,6 +25,7 @@ use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_DIR, MANIFESTS_DIR};
 use host::Secret;
 use pki::CertificateKey;
 
+use crate::control_plane::kept_patches;
 use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, PHASES, Upload, plan_init};
 pub use error::InitError;
 pub use request::InitRequest;
@@ -347,6 +348,7 @@ impl<'a> Init<'a> {
         }
         outcome?;
         notes.save(context)?;
+        kept_patches::save(context, self.config.patches_directory.as_deref(), &Selection::everything())?;
         if self.request.certificate_timers {
             certificate_timers::set_up(context, &run, &mut executor, &self.timers()).await?;
         }

@@ -45,7 +45,7 @@ use crate::change::{Change, Run, forge_for};
 use crate::config::selection::Selection;
 use crate::control_plane::artifacts::kubelet::KubeletArtifacts;
 use crate::control_plane::edits;
-use crate::control_plane::{artifacts, certificate_timers, hardened, replaced_files};
+use crate::control_plane::{artifacts, certificate_timers, hardened, kept_patches, replaced_files};
 use crate::observed::administrator_flags;
 use crate::observed::manifest_notes::ManifestNotes;
 use crate::plan::overlay::Overlay;
@@ -147,6 +147,7 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
     }
     run.carry_out(&mut executor, &plan).await?;
     notes.map(|notes| notes.save(context)).transpose()?;
+    kept_patches::save(context, config.patches_directory.as_deref(), &Selection::everything())?;
     if let Some(timers) = timers {
         certificate_timers::set_up(context, &run, &mut executor, &timers).await?;
     }

@@ -22,7 +22,7 @@ use crate::Event;
 use crate::config::remembered::{changed_kubelet_fields, former_patches};
 use crate::control_plane::artifacts::KubeletArtifacts;
 use crate::control_plane::edits::Edits;
-use crate::observed::facts::files_below;
+use crate::control_plane::kept_patches;
 use crate::observed::kubelet_service::KubeletService;
 use crate::observed::manifest_notes::{KUBELET, ManifestNotes};
 
@@ -114,23 +114,18 @@ impl Upgrade<'_> {
         if edits == Edits::Drop || !found.is_object() {
             return Ok(());
         }
-        // Only while `cluster apply` upgrades a node does the node show the patches that it had from the cluster file.
-        let of_file = former_patches(host)
-            .map(|directory| files_below(host, Path::new(&directory)))
-            .transpose()?
-            .flatten();
-        let is_patched =
-            self.config.patches_directory.as_ref().is_some_and(|directory| !directory.is_empty());
-        if of_file.iter().flatten().any(|patch| patch.path.contains("kubeletconfiguration")) {
+        if kept_patches::are_from_cluster_file(host, Some("kubelet-config"))? {
             return Ok(());
         }
+        let (is_cluster_apply, is_patched) =
+            (former_patches(host).is_some(), self.settings.patches.is_some());
         let note = ManifestNotes::load(context)?.0.remove(KUBELET).unwrap_or_default();
         let (base, mut own) = match note.generated {
             Some(generated) => {
                 let mut own = differences(&[], &generated, &found);
                 // The plan of `cluster apply` has said that it overwrites manual edits.
                 own.retain(|it| {
-                    of_file.is_none() || note.edited.as_ref().is_some_and(|edited| it.is_in(edited))
+                    !is_cluster_apply || note.edited.as_ref().is_some_and(|edited| it.is_in(edited))
                 });
                 (generated, own)
             }

@@ -25,6 +25,7 @@ use crate::context::event::upgrade::UpgradeNotice;
 use crate::context::event::{Notice, Warning, WarningPrefix};
 use crate::context::finding::Finding;
 use crate::control_plane::edits::{self, Edits, Succession};
+use crate::control_plane::kept_patches;
 use crate::observed::self_hosted;
 use crate::preflight::names::Kind;
 use crate::preflight::run_checks;
@@ -180,6 +181,7 @@ async fn gates(
 ) -> Result<Target, UpgradeError> {
     config.cluster.release = context.release_for(&version);
     config.cluster.kubernetes_version.clone_from(&version);
+    config.patches_directory = kept_patches::directory(context)?;
     let context = Context { release: config.cluster.release, ..context };
     let former = former(context, client, &config.node_registration.name).await;
     let former = former.map_err(|source| UpgradeError::Cluster { stage: "[upgrade/plan] FATAL", source })?;

@@ -14,6 +14,7 @@ use crate::config::load::{self, LoadError};
 use crate::config::newer_cluster;
 use crate::context::WithoutProgress;
 use crate::control_plane::edits::{self, Edits, Succession};
+use crate::control_plane::kept_patches;
 use crate::observed::manifest::Manifest;
 
 /// What differs from today.
@@ -61,7 +62,7 @@ pub async fn preview(context: Context<'_>, request: &PreviewRequest) -> Result<P
     }
     newer_cluster::refuse(context, &config.cluster.kubernetes_version).map_err(LoadError::from)?;
     config.cluster.release = context.release_for(&config.cluster.kubernetes_version);
-    config.patches_directory.clone_from(&request.patches);
+    config.patches_directory = request.patches.clone().or(kept_patches::directory(context)?);
 
     let context = Context { release: config.cluster.release, ..context };
     let old = edits::present(context, |_| true)?;

@@ -16,12 +16,14 @@ use super::request::UpgradeRequest;
 use super::settings::Settings;
 use super::steps::{APPLY_PHASES, NODE_PHASES};
 use crate::actions::bundled::Package;
+use crate::config::cluster_records::running_version;
 use crate::config::load::LoadError;
 use crate::config::newer_cluster;
 use crate::config::remembered::Remembered;
 use crate::config::selection::Selection;
 use crate::context::event::Notice;
 use crate::context::event::upgrade::{Scope, UpgradeNotice};
+use crate::control_plane::kept_patches;
 use crate::observed::this_node;
 use crate::{Context, Difference};
 
@@ -73,6 +75,13 @@ pub(super) async fn resolve<'a>(
         Some(version) => aim_at(present_context, version, &mut config).await?,
         None => present_context,
     };
+    let running = running_version(context.host);
+    if settings.patches.is_none()
+        && config.patches_directory.is_some()
+        && running.is_some_and(|running| running != config.cluster.kubernetes_version)
+    {
+        kept_patches::require_no_image(context.host)?;
+    }
     let package = request.care.open(target_context, &config.cluster.kubernetes_version)?;
     Ok(Upgrade { context: target_context, client, kubeconfig, settings, selection, config, former, package })
 }
@@ -121,7 +130,10 @@ async fn configuration(
     registration.ignore_preflight_errors.clone_from(&settings.ignored);
     registration.image_pull_policy.clone_from(&settings.pull_policy);
     registration.image_pull_serial = settings.pull_serial;
-    config.patches_directory.clone_from(&settings.patches);
+    config.patches_directory = match &settings.patches {
+        Some(given) => Some(given.clone()),
+        None => kept_patches::directory(context)?,
+    };
     config.dry_run = settings.dry_run;
     Ok(config)
 }

@@ -33,6 +33,7 @@ use crate::context::event::upgrade::Scope;
 use crate::context::event::{Warning, WarningPrefix};
 use crate::control_plane::artifacts::{self, Artifacts};
 use crate::control_plane::edits::Inherited;
+use crate::control_plane::kept_patches;
 use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, PHASES, Planner, Upload};
 use crate::observed::{self_hosted, this_node};
 use crate::plan::overlay::Overlay;
@@ -96,7 +97,7 @@ impl<'a> Upgrade<'a> {
         let mut kubelet =
             artifacts::kubelet_artifacts_with(context, config, instance, &host_name, tainted_by, &patches)
                 .map_err(|source| UpgradeError::Unrendered { phase: "kubelet-config", source })?;
-        if selection.includes("kubelet-config") && context.does(Difference::KeepsKubeletSettings) {
+        if selection.includes("kubelet-config") && context.does(Difference::KeepsPatches) {
             self.inherit_kubelet_settings(&mut kubelet, request.edits).await?;
         }
         let run = Run::open(context, records::UPGRADE, guard::take_over(context, Operation::Upgrade).await?)?;
@@ -281,6 +282,9 @@ impl<'a> Upgrade<'a> {
             }
             Ok(()) => true,
         };
+        if outcome.is_ok() {
+            kept_patches::save(context, self.config.patches_directory.as_deref(), &self.selection)?;
+        }
         if is_whole && is_over {
             run.end()?;
         }

@@ -39,8 +39,7 @@ impl Case {
         });
         let mut testbed = Testbed::new(FakeHost::ready());
         testbed.called_as = CalledAs::Kubewright;
-        let mut config = init(INIT);
-        config.patches_directory = self.has_patches.then(|| "/patches".into());
+        let config = init(INIT);
         let (mut new, _) = testbed.run(async |context| {
             kubelet_artifacts(context, &config, "node-1", TaintedBy::Kubelet, &Patches::default()).unwrap()
         });
@@ -67,7 +66,7 @@ impl Case {
             let request = UpgradeRequest {
                 scope: Scope::Node,
                 common: Default::default(),
-                patches: None,
+                patches: self.has_patches.then(|| "/patches".into()),
                 skip_phases: Vec::new(),
                 phase: None,
                 yes: true,

@@ -70,14 +70,13 @@ pub fn keep_patches(context: Context<'_>, files: &PatchFiles) -> Result<PathBuf,
     Ok(directory)
 }
 
-/// Saves the patches that produced the current manifests and the kubelet's configuration, so that the next upgrade does not
+/// Saves the patches that the node has from the cluster file, so that the next upgrade does not
 /// mistake their effects for manual changes. Must be called before new patches are uploaded.
 pub fn show_former_patches(context: Context<'_>) -> Result<(), NodeError> {
     let mut memory = Memory::load(context.host)?;
-    let mut former = in_force(context, &memory)?;
+    let former = in_force(context, &memory)?;
     memory.patches = Some(former.clone());
     memory.save(context.host)?;
-    former.retain(|path, _| matches!(Phase::of(path), Some(Phase::ControlPlane | Phase::Kubelet)));
     Ok(write(context.host, &former_patches_directory(), &former)?)
 }
 
