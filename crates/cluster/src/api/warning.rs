@@ -174,7 +174,7 @@ impl WarningCode {
             Self::EndpointPort | Self::ProxyPort => "endpoint.go:56",
             Self::DeprecatedFeatureGate => "features.go:141",
             Self::DeprecatedVersion => "common.go:102",
-            Self::OldFile => "kubewright:0",
+            Self::OldFile | Self::PublishedSecret => "kubewright:0",
         }
     }
 }

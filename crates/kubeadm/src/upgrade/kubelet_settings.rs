@@ -179,7 +179,7 @@ impl Upgrade<'_> {
             of_cluster.clone()
         } else {
             let mut defaults = json!({});
-            kubelet::set_defaults(&mut defaults, &self.config.cluster);
+            kubelet::set_defaults(&mut defaults, &self.config.cluster.clone().into());
             kubelet::COMPONENT.complete(&defaults)
         };
         let nodes = ObjectPath::collection("v1", "Node", "")?;

@@ -107,7 +107,7 @@ fn the_files_of_the_kubelet_are_those_of_kubeadm_for_windows() {
         r"staticPodPath: C:\etc\kubernetes\manifests",
     ];
     for line in lines {
-        assert!(files.config().lines().any(|found| found == line), "{line} in {}", files.config);
+        assert!(files.config().lines().any(|found| found == line), "{line} in {}", files.config());
     }
 }
 
