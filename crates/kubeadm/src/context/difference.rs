@@ -52,8 +52,12 @@ pub enum Difference {
     /// - why: `node prepare` may install programs there, and `sudo` may not search them
     SearchesOptBin,
     /// - kubeadm: copies the proxy variables of its shell into the manifests of the control plane, and into kube-proxy
-    /// - kubewright: on a host with a stored HTTP proxy, ignores them if they name that proxy, or that of `/etc/environment`
+    /// - kubewright: copies none; a component keeps the proxy variables that it has, and gets others from `extraEnvs` or a patch
     /// - why: every login gets such variables unasked, with a password and without the addresses of the cluster
+    KeepsProxiesOfComponents,
+    /// - kubeadm: downloads through the proxy that the variables of its shell name
+    /// - kubewright: on a host with a stored HTTP proxy, ignores them if they name that proxy, or that of `/etc/environment`
+    /// - why: they may have a former password
     PrefersStoredProxy,
 
     // Output

@@ -17,6 +17,7 @@ use cluster::api::http_proxy::HttpProxy;
 use cluster::api::proxies::ProxyEnvironment;
 use cluster::api::version::KubernetesVersion;
 use cluster::api::{Warning, WarningCode};
+use cluster::artifacts::environment::proxy_variables;
 use cluster::kube::{FetchError, fetch_at_most, fetch_text};
 use cluster::release::Release;
 use host::{Host, HostError, Secret};
@@ -120,6 +121,14 @@ impl Context<'_> {
         format!("acting as kubeadm {}: {}", self.release.tag(), self.rule)
     }
 
+    /// The proxy variables that the control plane and kube-proxy get from the caller's environment.
+    pub(crate) fn proxies_for_components(&self) -> ProxyVariables {
+        if self.does(Difference::KeepsProxiesOfComponents) {
+            return Vec::new();
+        }
+        proxy_variables(self.environment.proxies.iter().cloned())
+    }
+
     /// The proxy variables for downloads: those of the environment, or else those that this host has stored.
     pub fn outbound_proxies(&self) -> Result<ProxyVariables, HostError> {
         http_proxy::with_stored(self.host, &self.environment.proxies)
@@ -191,7 +200,11 @@ mod tests {
     use cluster::api::internal::ApiEndpoint;
 
     use super::*;
+    use crate::config::selection::Selection;
+    use crate::control_plane::artifacts::render;
+    use crate::control_plane::plan::AuthorityKeys;
     use crate::testbed::Testbed;
+    use crate::testbed::configuration::{INIT, init};
     use crate::testbed::fake_host::FakeHost;
 
     #[test]
@@ -206,5 +219,22 @@ mod tests {
         assert_eq!(count(CalledAs::Kubewright, "127.0.0.1:7443"), 0);
         assert_eq!(count(CalledAs::Kubewright, "api.example:7443"), 1);
         assert_eq!(count(CalledAs::Kubeadm, "127.0.0.1:7443"), 1);
+    }
+
+    #[test]
+    fn only_kubeadm_gives_components_the_proxy_of_its_shell() {
+        let count = |called_as: CalledAs| {
+            let mut testbed = Testbed::new(FakeHost::ready());
+            testbed.called_as = called_as;
+            testbed.environment.proxies =
+                vec![("https_proxy".into(), "http://ann:hunter2@proxy:3128".into())];
+            let (rendered, _) = testbed.run(async |context| {
+                render(context, &init(INIT), AuthorityKeys::Here, &Selection::everything(), None).unwrap()
+            });
+            let manifests = rendered.control_plane.into_iter().map(|(_, text)| text);
+            let objects = rendered.kube_proxy.iter().map(|made| made.object.document.to_string());
+            manifests.chain(objects).filter(|text| text.contains("proxy:3128")).count()
+        };
+        assert_eq!([CalledAs::Kubewright, CalledAs::Kubeadm].map(count), [0, 4]);
     }
 }

@@ -9,9 +9,9 @@ use host::Diagnostic;
 use super::artifacts;
 use super::edits::manifests_in;
 use super::plan::AuthorityKeys;
+use crate::Context;
 use crate::config::selection::Selection;
 use crate::observed::manifest::Manifest;
-use crate::{Context, Environment};
 
 /// What `init` would write.
 pub struct RenderedNodeFiles {
@@ -24,10 +24,9 @@ pub struct RenderedNodeFiles {
 }
 
 impl RenderedNodeFiles {
-    /// Renders the files. The proxies of this shell are left out, because nothing says that the node had them.
+    /// Renders the files.
     pub fn render(context: Context<'_>, config: &InitConfiguration) -> Result<Self, String> {
-        let environment = &Environment { proxies: Vec::new(), ..context.environment.clone() };
-        let context = Context { environment, release: config.cluster.release, ..context };
+        let context = Context { release: config.cluster.release, ..context };
         let (host, certificates) = (context.host, Path::new(&config.cluster.certificates_dir));
         let unread = |e: host::HostError| Diagnostic::of(&e).one_line();
         // Only a CA certificate without its key shows an external CA.

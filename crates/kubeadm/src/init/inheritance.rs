@@ -60,14 +60,13 @@ fn replaced_by_phase(
     artifacts: &Artifacts,
 ) -> Result<(Vec<Manifest>, Edits), HostError> {
     let (host, notes) = (context.host, ManifestNotes::load(context)?);
-    let (mut old, mut choice) = (Vec::new(), Edits::Drop);
+    let choice =
+        if context.does(Difference::AsksAboutManifestEdits) { Edits::Remembered } else { Edits::Drop };
+    let mut old = Vec::new();
     for new in edits::manifests_in(artifacts).iter().filter(|it| replaces(context, selection, it.component()))
     {
         let component = new.component();
         let noted = notes.0.get(component.name()).and_then(|note| note.edited.clone());
-        if noted.is_some() && context.does(Difference::AsksAboutManifestEdits) {
-            choice = Edits::Remembered;
-        }
         let present = Manifest::read(host, component)?;
         if present.is_none()
             && component == Component::KubeApiServer

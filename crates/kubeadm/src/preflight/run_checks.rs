@@ -106,7 +106,7 @@ pub async fn join_control_plane(
         list.extend(unworkable::checks_of_joining(config));
     }
     let ignored = IgnoredChecks::new(&registration.ignore_preflight_errors);
-    let proxies = ProxyEnvironment::from_variables(&context.environment.proxies);
+    let proxies = ProxyEnvironment::from_variables(&context.proxies_for_components());
     // The container runtime was checked already.
     let runtime = RuntimeAnswers::unasked();
     let mut view = view(context, &runtime);
@@ -148,7 +148,7 @@ async fn gate(
     context.tell(Notice::PreflightChecks.into());
     warn_of_unknown_names(context, ignored, &list);
     let ignored = IgnoredChecks::new(ignored);
-    let proxies = ProxyEnvironment::from_variables(&context.environment.proxies);
+    let proxies = ProxyEnvironment::from_variables(&context.proxies_for_components());
     // All other checks need root, so check that first.
     let unasked = RuntimeAnswers::unasked();
     run_and_report(context, &checks::root(), &view(context, &unasked), &ignored)?;

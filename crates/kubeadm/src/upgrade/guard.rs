@@ -59,7 +59,7 @@ pub(super) fn post<'a>(
     }
     host.create_directories(context.state_directory, 0o700)?;
     given::keep(context, config, patches)?;
-    // Manifests inherit the proxy variables of the process that renders them.
+    // A resumed upgrade may have to download packages through the same proxy.
     let environment = environment_file(context);
     variables(context.environment).save(host, &environment)?;
     let program = unit::install_program(host)?;

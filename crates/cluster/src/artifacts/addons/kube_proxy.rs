@@ -8,7 +8,7 @@ use super::{Addon, AddonError, PrintedAddon, Workload, fill, read};
 use crate::api::Warning;
 use crate::api::endpoint;
 use crate::api::internal::{ApiEndpoint, ClusterConfiguration};
-use crate::artifacts::environment::merge_variables;
+use crate::artifacts::environment::{is_proxy_variable, merge_variables};
 use crate::artifacts::images::kubernetes_image;
 use crate::artifacts::object::{KUBE_SYSTEM, Object};
 use crate::artifacts::patches::{PatchTarget, Patches};
@@ -29,7 +29,7 @@ const WORKLOAD: Workload = Workload {
     target: PatchTarget::KubeProxyDaemonSet,
 };
 
-/// Builds the kube-proxy objects. kube-proxy inherits the caller's proxy variables.
+/// Builds the kube-proxy objects, with these proxy variables.
 pub fn addon(
     cluster: &ClusterConfiguration,
     local: &ApiEndpoint,
@@ -83,6 +83,17 @@ fn daemon_set(cluster: &ClusterConfiguration) -> String {
     fill(DAEMON_SET, &[("${IMAGE}", &kubernetes_image(KUBE_PROXY, cluster))])
 }
 
+/// Gives a new DaemonSet the proxy variables of the running one, except those that a patch has set.
+pub fn keep_proxy_variables(running: &Value, daemon_set: &mut Value) {
+    let variables = |of: &Value| of["spec"]["template"]["spec"]["containers"][0]["env"].as_array().cloned();
+    let (mut kept, own) = (variables(running).unwrap_or_default(), variables(daemon_set).unwrap_or_default());
+    kept.retain(|variable| {
+        variable["name"].as_str().is_some_and(is_proxy_variable)
+            && own.iter().all(|other| other["name"] != variable["name"])
+    });
+    add_variables(daemon_set, kept);
+}
+
 /// Appends environment variables to the first container.
 fn add_variables(daemon_set: &mut Value, variables: Vec<Value>) {
     let container = daemon_set.pointer_mut("/spec/template/spec/containers/0");
@@ -109,4 +120,21 @@ fn access() -> Vec<Object> {
     let readers = [Subject::Group(BOOTSTRAP_TOKEN_GROUP)];
     objects.extend(may_get(KUBE_SYSTEM, KUBE_PROXY, "configmaps", KUBE_PROXY, &readers));
     objects
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_proxy_variables_that_the_new_daemon_set_lacks_are_kept() {
+        let with = |variables: &[(&str, &str)]| {
+            let env =
+                Vec::from_iter(variables.iter().map(|(name, value)| json!({ "name": name, "value": value })));
+            json!({ "spec": { "template": { "spec": { "containers": [{ "env": env }] } } } })
+        };
+        let mut new = with(&[("NO_PROXY", "patched")]);
+        keep_proxy_variables(&with(&[("OTHER", "a"), ("NO_PROXY", "b"), ("https_proxy", "c")]), &mut new);
+        assert_eq!(new, with(&[("NO_PROXY", "patched"), ("https_proxy", "c")]));
+    }
 }

@@ -13,14 +13,14 @@ use super::api;
 use super::bootstrap_tokens::{self, BootstrapTokens};
 use super::download_certs::{self, DownloadCerts};
 use super::upload_certs::{self, UploadCerts};
-use super::{cluster_info, coredns, first_leases};
+use super::{cluster_info, coredns, first_leases, kube_proxy};
 use crate::actions::act::{Act, Beginning, DryRun, Executor, Progress};
 use crate::actions::error::ChangeError;
 use crate::actions::node::mark::{self, Mark, MarkNode};
 use crate::actions::rehearsal;
 use crate::context::event::Notice;
 use crate::plan::Touch;
-use crate::{Context, Event};
+use crate::{Context, Difference, Event};
 
 /// A change in the cluster.
 #[derive(Clone, Debug)]
@@ -153,6 +153,11 @@ impl Act for ClusterChange {
         }
         let client = run.api.administrator(host).await?;
         match self {
+            Self::Object { object, failure } if context.does(Difference::KeepsProxiesOfComponents) => {
+                let object = kube_proxy::with_running_proxy(&client, object, run.deadline()).await;
+                api::perform(&client, &object.map_err(ChangeError::api(*failure))?, failure, run.deadline())
+                    .await
+            }
             Self::Object { object, failure } => api::perform(&client, object, failure, run.deadline()).await,
             Self::CoreDns(addon) => coredns::perform(context, &client, addon, run.deadline()).await,
             Self::ClusterInfo { kubeconfig } => {

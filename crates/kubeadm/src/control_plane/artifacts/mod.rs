@@ -15,7 +15,6 @@ use cluster::artifacts::addons::coredns::{self, CoreDnsAddon};
 use cluster::artifacts::addons::kube_proxy;
 use cluster::artifacts::ca_rotation::SIGNER_FILE;
 use cluster::artifacts::certificates::{CERTIFICATES, SubjectError};
-use cluster::artifacts::environment::proxy_variables;
 use cluster::artifacts::kubeconfig_files::KUBECONFIG_FILES;
 use cluster::artifacts::kubelet::TaintedBy;
 use cluster::artifacts::object::Object;
@@ -393,7 +392,7 @@ fn host_facts(
     Ok(HostFacts {
         ca_directories,
         lacks_flex_volumes,
-        proxy_environment: proxy_variables(context.environment.proxies.iter().cloned()),
+        proxy_environment: context.proxies_for_components(),
         ca_key: match authority_keys {
             // DIFFERS: kubeadm names `ca.crt`, with which the controller manager does not start during a rotation.
             AuthorityKeys::Here if context.host.exists(&Path::new(certificates_dir).join(SIGNER_FILE)) => {

@@ -31,7 +31,7 @@ pub enum Edits {
     Stop,
     /// Carry the edits over to the new manifest, and remember each of them.
     Keep,
-    /// Carry over only the edits that the node remembers.
+    /// Carry over only proxy variables, and the edits that the node remembers.
     Remembered,
     /// Render the new manifest from the configuration, as kubeadm does, and forget the edits.
     Drop,
@@ -283,8 +283,7 @@ fn findings(new: &Manifest, sorted: &[(Edit, Fate)], changes_version: bool) -> V
          to replace them with the cluster configuration";
     let undecided = undecided.map(|it| Finding { severity, remedy: Some(remedy.into()), ..it });
     let overruled = finding(Fate::Overruled, "loses edits that the cluster configuration overrules");
-    let proxies = finding(Fate::Proxy, "keeps proxy variables that this shell does not have");
-    [undecided, overruled, proxies].into_iter().flatten().collect()
+    [undecided, overruled].into_iter().flatten().collect()
 }
 
 /// An edit in words, without secrets.

@@ -1,5 +1,6 @@
 //! Tells manual edits of a manifest from changes of the configuration, and decides what happens to each. No I/O.
 
+use cluster::artifacts::environment::is_proxy_variable;
 use cluster::artifacts::static_pod::{Edit, merge_edits};
 use serde_json::Value;
 
@@ -26,12 +27,10 @@ pub(super) struct Versions<'a> {
 /// What happens to an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// It stays, because the user said so, now or earlier.
+    /// It stays, because the user said so, now or earlier, or because it is a proxy variable.
     Kept,
     /// It stays for this run, but the user has not decided.
     Undecided,
-    /// It stays without a question: kubeadm copies proxy variables from the shell, so they need not be an edit.
-    Proxy,
     /// The configuration has changed the same setting, and wins.
     Overruled,
 }
@@ -45,19 +44,20 @@ impl Versions<'_> {
         changes_version: bool,
     ) -> (Value, Vec<(Edit, Fate)>) {
         let mut sorted = Vec::new();
-        let base = without_proxies(self.generated.unwrap_or(self.configured));
+        let base = self.generated.unwrap_or(self.configured);
+        let base = if self.is_noted { without_proxies(base) } else { base.clone() };
         let merged = merge_edits(&base, self.found, self.new, |edit| {
             let is_decided = choice == Edits::Keep || remembered.contains(&edit);
             let configured = edit.value_in(self.configured);
             let is_users = configured != edit.value_in(self.stock);
             let is_changed_since = |pod| edit.value_in(pod) != configured;
             let fate = match self.generated {
-                _ if choice == Edits::Remembered && !is_decided => return false,
-                _ if edit.variable().is_some_and(is_proxy) => match edit.value_in(self.new) {
+                // kubeadm copies these from its shell, so they need not be an edit.
+                _ if edit.variable().is_some_and(is_proxy_variable) => match edit.value_in(self.new) {
                     Some(_) => return false,
-                    None if is_decided => Fate::Kept,
-                    None => Fate::Proxy,
+                    None => Fate::Kept,
                 },
+                _ if choice == Edits::Remembered && !is_decided => return false,
                 Some(generated) if is_changed_since(generated) => Fate::Overruled,
                 None if is_users && remembered.contains(&edit) && self.last.is_some_and(is_changed_since) => {
                     Fate::Overruled
@@ -80,15 +80,12 @@ impl Versions<'_> {
     }
 }
 
-fn is_proxy(variable: &str) -> bool {
-    variable.to_lowercase().ends_with("_proxy")
-}
-
-/// Proxy variables depend on the shell of a run, so their absence from the next run is no change of the configuration.
+/// The proxy variables in a note may come from the shell of that run, so their absence from the next run is no change of the
+/// configuration.
 fn without_proxies(pod: &Value) -> Value {
     let mut pod = pod.clone();
     if let Some(Value::Array(variables)) = pod.pointer_mut("/spec/containers/0/env") {
-        variables.retain(|variable| !variable["name"].as_str().is_some_and(is_proxy));
+        variables.retain(|variable| !variable["name"].as_str().is_some_and(is_proxy_variable));
     }
     pod
 }
@@ -148,19 +145,17 @@ mod tests {
     fn a_proxy_outlives_the_shell_that_had_it() {
         let (new, mut found) = (&pod(""), pod(""));
         found["spec"]["containers"][0]["env"] = json!([{ "name": "HTTPS_PROXY", "value": "http://proxy" }]);
-        for generated in [None, Some(&found)] {
-            let (merged, sorted) = Versions {
-                generated,
-                is_noted: true,
-                last: None,
-                configured: new,
-                stock: new,
-                found: &found,
-                new,
-            }
-            .sort(&[], Edits::Stop, true);
-            assert_eq!((&merged, sorted[0].1), (&found, Fate::Proxy));
+        let sorted = |generated, is_noted, choice| {
+            let versions =
+                Versions { generated, is_noted, last: None, configured: new, stock: new, found: &found, new };
+            let (merged, sorted) = versions.sort(&[], choice, true);
+            (merged == found, Vec::from_iter(sorted.into_iter().map(|(_, fate)| fate)))
+        };
+        for choice in [Edits::Stop, Edits::Remembered] {
+            assert_eq!(sorted(None, false, choice), (true, vec![Fate::Kept]));
+            assert_eq!(sorted(Some(&found), true, choice), (true, vec![Fate::Kept]));
         }
+        assert_eq!(sorted(Some(&found), false, Edits::Stop), (false, vec![]), "extraEnvs has lost it");
     }
 
     #[test]
