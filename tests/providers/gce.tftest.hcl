@@ -2,7 +2,7 @@
 
 mock_provider "google" {
   mock_resource "google_service_account" {
-    defaults = { email = "controller@example.iam.gserviceaccount.com" }
+    defaults = { email = "controller@example.iam.gserviceaccount.com", unique_id = "100000000000000000001" }
   }
 }
 

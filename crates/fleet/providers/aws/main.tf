@@ -164,7 +164,8 @@ resource "aws_iam_role" "controller" {
   })
 }
 
-# The controller's rights for nodes and load balancers. It gets none for routes and volumes, which it does not manage here.
+# The controller's rights for nodes and load balancers. It may change only what has the cluster's tag, and may give that tag only to what it creates.
+# It gets no rights for routes and volumes, which it does not manage here.
 resource "aws_iam_role_policy" "controller" {
   name = "cloud-controller-manager"
   role = aws_iam_role.controller.id
@@ -176,16 +177,54 @@ resource "aws_iam_role_policy" "controller" {
         Resource = "*"
         Action = [
           "ec2:DescribeAvailabilityZones", "ec2:DescribeInstances", "ec2:DescribeInstanceTopology", "ec2:DescribeRegions", "ec2:DescribeRouteTables",
-          "ec2:DescribeSecurityGroups", "ec2:DescribeSubnets", "ec2:DescribeVpcs", "ec2:CreateSecurityGroup", "ec2:CreateTags",
-          "elasticloadbalancing:*",
+          "ec2:DescribeSecurityGroups", "ec2:DescribeSubnets", "ec2:DescribeVpcs",
+          "elasticloadbalancing:DescribeListeners", "elasticloadbalancing:DescribeLoadBalancerAttributes",
+          "elasticloadbalancing:DescribeLoadBalancerPolicies", "elasticloadbalancing:DescribeLoadBalancers",
+          "elasticloadbalancing:DescribeTargetGroupAttributes", "elasticloadbalancing:DescribeTargetGroups", "elasticloadbalancing:DescribeTargetHealth",
           # The first load balancer of an account also needs these.
           "ec2:DescribeAccountAttributes", "ec2:DescribeInternetGateways",
         ]
       },
       {
+        Effect   = "Allow"
+        Resource = aws_vpc.cluster.arn
+        Action   = "ec2:CreateSecurityGroup"
+      },
+      {
+        Effect    = "Allow"
+        Resource  = ["arn:*:ec2:*:*:security-group/*", "arn:*:elasticloadbalancing:*:*:*"]
+        Action    = ["ec2:CreateSecurityGroup", "elasticloadbalancing:CreateLoadBalancer", "elasticloadbalancing:CreateTargetGroup"]
+        Condition = { Null = { "aws:RequestTag/kubernetes.io/cluster/${var.cluster}" = "false" } }
+      },
+      {
         Effect    = "Allow"
         Resource  = "*"
-        Action    = ["ec2:AuthorizeSecurityGroupIngress", "ec2:RevokeSecurityGroupIngress", "ec2:DeleteSecurityGroup"]
+        Action    = "ec2:CreateTags"
+        Condition = { StringEquals = { "ec2:CreateAction" = "CreateSecurityGroup" } }
+      },
+      {
+        Effect    = "Allow"
+        Resource  = "*"
+        Action    = "elasticloadbalancing:AddTags"
+        Condition = { StringEquals = { "elasticloadbalancing:CreateAction" = ["CreateListener", "CreateLoadBalancer", "CreateTargetGroup"] } }
+      },
+      {
+        Effect   = "Allow"
+        Resource = ["arn:*:ec2:*:*:security-group/*", "arn:*:elasticloadbalancing:*:*:*"]
+        Action = [
+          "ec2:AuthorizeSecurityGroupIngress", "ec2:CreateTags", "ec2:DeleteSecurityGroup", "ec2:RevokeSecurityGroupIngress",
+          "elasticloadbalancing:AddTags", "elasticloadbalancing:DeleteLoadBalancer", "elasticloadbalancing:ModifyLoadBalancerAttributes",
+          # Classic load balancers
+          "elasticloadbalancing:ApplySecurityGroupsToLoadBalancer", "elasticloadbalancing:AttachLoadBalancerToSubnets",
+          "elasticloadbalancing:ConfigureHealthCheck", "elasticloadbalancing:CreateLoadBalancerListeners", "elasticloadbalancing:CreateLoadBalancerPolicy",
+          "elasticloadbalancing:DeleteLoadBalancerListeners", "elasticloadbalancing:DeregisterInstancesFromLoadBalancer",
+          "elasticloadbalancing:DetachLoadBalancerFromSubnets", "elasticloadbalancing:RegisterInstancesWithLoadBalancer",
+          "elasticloadbalancing:SetLoadBalancerPoliciesForBackendServer", "elasticloadbalancing:SetLoadBalancerPoliciesOfListener",
+          # Network load balancers
+          "elasticloadbalancing:CreateListener", "elasticloadbalancing:DeleteListener", "elasticloadbalancing:DeleteTargetGroup",
+          "elasticloadbalancing:DeregisterTargets", "elasticloadbalancing:ModifyListener", "elasticloadbalancing:ModifyTargetGroup",
+          "elasticloadbalancing:ModifyTargetGroupAttributes", "elasticloadbalancing:RegisterTargets", "elasticloadbalancing:SetSecurityGroups",
+        ]
         Condition = { Null = { "aws:ResourceTag/kubernetes.io/cluster/${var.cluster}" = "false" } }
       },
       {

@@ -103,12 +103,35 @@ resource "google_service_account" "controller" {
   display_name = "The cloud controller manager of ${var.cluster}"
 }
 
-# The controller reads instances, and manages load balancers and their firewall rules.
+# The controller reads instances, and manages load balancers and their firewall rules. It finds the instances of a load balancer by listing them,
+# and GCE grants that only for a whole project.
+resource "google_project_iam_custom_role" "controller" {
+  # The ID of a deleted role stays taken for weeks, so it must differ for a new cluster of the same name.
+  role_id = "k8s_${google_service_account.controller.unique_id}"
+  title   = "Kubernetes cloud controller manager"
+  permissions = flatten([for kind, verbs in {
+    addresses             = ["create", "createInternal", "delete", "deleteInternal", "get", "list", "use", "useInternal"]
+    firewalls             = ["create", "delete", "get", "update"]
+    forwardingRules       = ["create", "delete", "get"]
+    globalOperations      = ["get"]
+    healthChecks          = ["create", "delete", "get", "update", "useReadOnly"]
+    httpHealthChecks      = ["create", "delete", "get", "update", "useReadOnly"]
+    instanceGroups        = ["create", "delete", "get", "list", "update", "use"]
+    instances             = ["get", "list", "use"]
+    networks              = ["get", "updatePolicy", "use"]
+    regionBackendServices = ["create", "delete", "get", "update", "use"]
+    regionOperations      = ["get"]
+    subnetworks           = ["get", "use"]
+    targetPools           = ["addInstance", "create", "delete", "get", "removeInstance", "use"]
+    zoneOperations        = ["get"]
+    zones                 = ["list"]
+  } : formatlist("compute.%s.%s", kind, verbs)])
+}
+
 resource "google_project_iam_member" "controller" {
-  for_each = toset(["roles/compute.viewer", "roles/compute.loadBalancerAdmin", "roles/compute.securityAdmin"])
-  project  = var.project
-  role     = each.key
-  member   = "serviceAccount:${google_service_account.controller.email}"
+  project = var.project
+  role    = google_project_iam_custom_role.controller.name
+  member  = "serviceAccount:${google_service_account.controller.email}"
 }
 
 resource "google_compute_instance" "machine" {
