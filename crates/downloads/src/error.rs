@@ -132,7 +132,7 @@ impl Explain for DownloadError {
         Some(match self {
             Self::NoProvenance { source, .. } if source.is_passing() => source.help()?,
             Self::NoProvenance { .. } => {
-                "check that containerd has released this version, and that your mirror has its file ending in -attestation.intoto.jsonl".into()
+                "check that containerd has released this version, and that your mirror has its file ending in -attestation.intoto.jsonl. Or name the version and its digest in a file for --pins".into()
             }
             Self::Unreachable(e) => e.help().unwrap_or_else(|| {
                 "check the network and HTTPS_PROXY, or name a server that this machine reaches: --mirror https://MIRROR".into()

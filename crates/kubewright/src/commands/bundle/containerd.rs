@@ -8,7 +8,7 @@ use downloads::{ContainerdChoice, DownloadError, KnownFile, VerifiedContainerd, 
 use host::Diagnostic;
 use kubeadm::Event;
 use kubeadm::actions::bundled::Pin;
-use upstream::containerd::{ContainerdVersion, LONG_TERM, VULNERABILITIES};
+use upstream::containerd::{ContainerdVersion, LONG_TERM};
 use upstream::node_files::RUNTIME_DIRECTORY;
 
 use super::downloader::Downloader;
@@ -39,8 +39,7 @@ pub fn fetch_runtime(
     })
 }
 
-/// Downloads the containerd of a bundle of Kubernetes. If no version is `named` and no provenance can be reached, that is the
-/// pinned release, which replaces no containerd that a host has.
+/// Downloads the containerd of a bundle of Kubernetes. If no version is `named`, a pin of the user chooses it.
 pub(super) async fn for_bundle(
     downloader: &Downloader<'_>,
     store: &Path,
@@ -48,28 +47,12 @@ pub(super) async fn for_bundle(
     architecture: &str,
 ) -> Result<Vec<KnownFile>, Failure> {
     let Downloader { source, pins, .. } = downloader;
-    let pinned = async || pinned::fetch(source, store, &CONTAINERD, pins, architecture).await;
-    let (pinned_version, is_given) = pins.version(&CONTAINERD, architecture).unwrap_or_default();
-    if is_given && named.is_none() {
-        return pinned().await.map_err(|e| Failure::of(&e));
-    }
-    let choice = named.map_or(ContainerdChoice::AtLeast(LONG_TERM), ContainerdChoice::Exactly);
-    let fetched = match fetch(downloader, store, choice, architecture).await {
-        Err(error @ DownloadError::NoProvenance { .. }) if named.is_none() && !pinned_version.is_empty() => {
-            let has_holes =
-                ContainerdVersion::parse(pinned_version).is_some_and(ContainerdVersion::lacks_fixes);
-            let holes = if has_holes {
-                format!(", which lacks the fixes for {VULNERABILITIES}")
-            } else {
-                String::new()
-            };
-            downloader.context.tell(Event::warning(format!(
-                "{}. New hosts get the pinned containerd {pinned_version}{holes}. To replace it later: kubewright node runtime upgrade",
-                Diagnostic::of(&error).one_line()
-            )));
-            pinned().await
-        }
-        fetched => fetched.map(|verified| verified.programs),
+    let is_pinned = pins.version(&CONTAINERD, architecture).is_some_and(|(_, is_given)| is_given);
+    let fetched = if is_pinned && named.is_none() {
+        pinned::fetch(source, store, &CONTAINERD, pins, architecture).await
+    } else {
+        let choice = named.map_or(ContainerdChoice::AtLeast(LONG_TERM), ContainerdChoice::Exactly);
+        fetch(downloader, store, choice, architecture).await.map(|verified| verified.programs)
     };
     fetched.map_err(|e| Failure::of(&e))
 }
