@@ -56,6 +56,8 @@ pub enum Query<'a> {
     EtcdUtilityVersion(&'a Path),
     /// The settings that this containerd makes of a file and its imports, or of its default file.
     ContainerdSettings { program: &'a Path, config: Option<&'a Path> },
+    /// The number of containers that a restart of Docker Engine would stop.
+    DockerContainersAtRisk,
     /// The URLs of the repositories that apt reads, one per line.
     AptSources,
     /// The updates that dnf would install, from the index that it has. The status is 100 if there are any.
@@ -92,6 +94,10 @@ impl Query<'_> {
                     &[config.as_deref().as_slice(), &["config", "dump"]].concat(),
                 )
             }
+            Self::DockerContainersAtRisk => Invocation::new(
+                "docker",
+                &["info", "--format", "{{if .LiveRestoreEnabled}}0{{else}}{{.ContainersRunning}}{{end}}"],
+            ),
             Self::AptSources => {
                 Invocation::new("apt-get", &["indextargets", "--no-release-info", "--format", "$(REPO_URI)"])
             }
@@ -204,6 +210,7 @@ impl ServiceManager {
                 | Query::ProgramVersion(_)
                 | Query::EtcdUtilityVersion(_)
                 | Query::ContainerdSettings { .. }
+                | Query::DockerContainersAtRisk
                 | Query::AptSources
                 | Query::DnfUpdates
                 | Query::DnfUpgradeTrial(_)

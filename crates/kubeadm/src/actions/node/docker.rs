@@ -1,6 +1,8 @@
 //! The cgroup driver of Docker Engine, which kubelets use through cri-dockerd.
 
 use cri::CgroupDriver;
+use host::Observe;
+use host::service::Query;
 use serde_json::{Map, Value};
 
 use super::containerd::Unfit;
@@ -23,9 +25,36 @@ pub fn with_driver(config: &str, driver: CgroupDriver) -> Result<String, Unfit> 
     Ok(format!("{:#}\n", Value::Object(settings)))
 }
 
+/// Fails unless Docker says that its restart stops no container.
+pub fn require_harmless_restart(host: &dyn Observe) -> Result<(), Unfit> {
+    let answer = host.query(Query::DockerContainersAtRisk).ok().filter(|answer| answer.success);
+    let consequence = match answer.and_then(|answer| answer.stdout.trim().parse::<u64>().ok()) {
+        Some(0) => return Ok(()),
+        Some(count) => format!("that would stop its running containers: {count}"),
+        None => "`docker info` does not show whether that would stop containers".into(),
+    };
+    Err(Unfit::Effect {
+        reason: format!("Docker must restart to use the systemd cgroup driver, and {consequence}"),
+        help: format!(
+            "stop the containers that `docker ps` lists, or set \"live-restore\": true in {CONFIG} and run: systemctl reload docker"
+        ),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testbed::fake_host::{FakeHost, output};
+
+    #[test]
+    fn docker_restarts_only_if_that_is_known_to_stop_nothing() {
+        let is_allowed = |(success, count)| {
+            let mut host = FakeHost::ready();
+            host.says("DockerContainersAtRisk", output(success, count));
+            require_harmless_restart(&host).is_ok()
+        };
+        assert_eq!([(true, "0\n"), (true, "2\n"), (false, "0\n")].map(is_allowed), [true, false, false]);
+    }
 
     #[test]
     fn other_settings_stay() {

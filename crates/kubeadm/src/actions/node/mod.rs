@@ -3,7 +3,7 @@
 pub mod change;
 pub mod containerd;
 mod crio;
-mod docker;
+pub mod docker;
 pub mod drain;
 pub mod driver_elsewhere;
 pub mod known_runtime;

@@ -10,6 +10,7 @@ use host::Observe;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::node::containerd::Unfit;
 use kubeadm::actions::node::containerd::{self, Needs, files, open_files};
+use kubeadm::actions::node::docker;
 use kubeadm::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use kubeadm::observed::service::Service;
 
@@ -139,6 +140,9 @@ pub(super) async fn configure_other(
         steps.push(Step::Write { path: path.to_owned(), mode: 0o644, content });
     }
     if awaits_restart || !steps.is_empty() {
+        if known.config == docker::CONFIG {
+            docker::require_harmless_restart(host).map_err(unfit)?;
+        }
         steps.push(Step::StartRuntime(known));
     }
     Ok(steps)
