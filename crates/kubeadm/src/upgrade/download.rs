@@ -23,7 +23,7 @@ pub async fn download(context: Context<'_>, version: &str, ignored: &[String]) -
         fetched.map_err(|source| UpgradeError::Cluster { stage: stage(Scope::Node), source })?;
     let context = aim_at(context, version, &mut config).await?;
     let cluster = &config.cluster;
-    let packages = PackageUpgrade::of(context.host, cluster.kubernetes_version.parse()?, false)?;
+    let packages = PackageUpgrade::of(context.host, cluster.kubernetes_version.parse()?, &[])?;
     packages.download(context).await?;
 
     let (kube_proxy, coredns) = (kubernetes_image("kube-proxy", cluster), coredns_image(cluster));

@@ -167,8 +167,7 @@ pub(super) async fn plan(
         after.push(Step { id: HAND_OVER.into(), phase: PHASE, changes });
     }
     // The package manager may wait for its lock longer than a turn lasts, and the running kubelet stays as it is meanwhile.
-    let install =
-        upgrade.clone().map(|it| step("packages", vec![Change::Host(HostChange::InstallPackages(it))]));
+    let install = upgrade.as_ref().map(|it| step("packages", it.changes().map(Change::Host).collect()));
     after.splice(..0, install);
     let download = upgrade.map(|it| Step {
         id: "preflight/packages".into(),

@@ -23,6 +23,8 @@ use crate::plan::{Survey, Touch};
 
 /// The verb in the record for installing packages.
 pub(crate) const INSTALL: &str = "install";
+/// The verb with which the record names a package that was held before the installation.
+pub(crate) const HOLD: &str = "hold";
 
 /// A change of the host itself.
 #[derive(Clone, Debug)]
@@ -43,6 +45,8 @@ pub enum HostChange {
     Bundled(Bundled),
     /// Downloads the Kubernetes packages of another version.
     DownloadPackages(PackageUpgrade),
+    /// Only records that a package is held, so that a resumed run holds it again.
+    RecordHold(String),
     /// Installs the Kubernetes packages of another version.
     InstallPackages(PackageUpgrade),
     /// Tells dpkg that a file of a package is about to be replaced by a bundle's.
@@ -75,6 +79,7 @@ impl HostChange {
             Self::EtcdUser(wanted) => etcd_user::perform(host, wanted),
             Self::Timer(timer) => Ok(timer.install(host)?),
             Self::Bundled(bundled) => Ok(bundled.perform(host)?),
+            Self::RecordHold(_) => Ok(()),
             // Only a run makes these, because they report what they wait for.
             Self::DownloadPackages(_) | Self::InstallPackages(_) | Self::Divert { .. } => Ok(()),
         }
@@ -90,6 +95,7 @@ impl Act for HostChange {
             Self::CopyFile { to, .. } => Touch::new("write", path(to)),
             Self::Bundled(bundled) => Touch::new("write", &bundled.entry.path),
             Self::DownloadPackages(_) => return None,
+            Self::RecordHold(package) => Touch::new(HOLD, package),
             Self::InstallPackages(_) => Touch::new(INSTALL, KUBELET_PROGRAM),
             Self::Divert { path: file } => Touch::new("divert", path(file)),
             Self::Rewrite { path, .. } => Touch::new("write", *path),
@@ -130,6 +136,7 @@ impl Act for HostChange {
             | Self::Rewrite { .. }
             | Self::CopyFile { .. }
             | Self::RemoveFile { .. }
+            | Self::RecordHold(_)
             | Self::SystemUsers(_)
             | Self::Own(_) => self.write(run.progress.context.host)?,
         }

@@ -15,6 +15,7 @@ mod repository;
 mod source_entry;
 mod sources;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use cluster::api::version::KubernetesVersion;
@@ -27,8 +28,10 @@ use self::refresh::KeyRenewal;
 use self::repository::{Index, Repository};
 use crate::Context;
 use crate::actions::bundled::doing;
+use crate::actions::host::change::{HOLD, HostChange, INSTALL};
 use crate::config::release_choice::kubelet_version;
 use crate::observed::packages::{self, Installed, KUBELET_PROGRAM};
+use crate::plan::Touch;
 
 /// The Kubernetes packages of this node, and the version that they get.
 #[derive(Clone, Debug)]
@@ -37,16 +40,37 @@ pub struct PackageUpgrade {
     version: KubernetesVersion,
     /// Whether an interrupted run may have left the package manager in the middle of an installation.
     is_resumed: bool,
+    /// The packages whose holds the installation releases, and that are held again afterwards.
+    held: BTreeSet<String>,
 }
 
 impl PackageUpgrade {
-    /// Fails unless the kubelet of this node comes from a package of apt or dnf.
+    /// Fails unless the kubelet of this node comes from a package of apt or dnf. `earlier` is what interrupted runs have touched.
     pub fn of(
         host: &dyn Observe,
         version: KubernetesVersion,
-        is_resumed: bool,
+        earlier: &[Touch],
     ) -> Result<Self, PackageError> {
-        Ok(Self { manager: manager(host)?, version, is_resumed })
+        let manager = manager(host)?;
+        let mut held: BTreeSet<String> = match manager {
+            PackageManager::Apt => {
+                packages::companions(host)?.into_iter().filter(|it| it.is_held).map(|it| it.name).collect()
+            }
+            _ => packages::version_locked(host)?.into_iter().collect(),
+        };
+        held.extend(earlier.iter().filter(|touch| touch.verb == HOLD).map(|touch| touch.target.clone()));
+        Ok(Self { manager, version, is_resumed: earlier.iter().any(|touch| touch.verb == INSTALL), held })
+    }
+
+    /// Whether an interrupted run has begun to install the packages.
+    pub fn is_resumed(&self) -> bool {
+        self.is_resumed
+    }
+
+    /// The changes that install the packages. The holds are recorded first, because a run may be killed while they are released.
+    pub(crate) fn changes(&self) -> impl Iterator<Item = HostChange> {
+        let holds = self.held.iter().cloned().map(HostChange::RecordHold);
+        holds.chain([HostChange::InstallPackages(self.clone())])
     }
 
     /// The version that the packages get.
@@ -97,7 +121,7 @@ impl PackageUpgrade {
             self.run(context, PackageAction::Replace(&names))?;
         }
         diversion::remove_all(context)?;
-        self.hold(context, companions)?;
+        self.hold(context)?;
         self.check_kubelet(host)
     }
 
@@ -110,19 +134,21 @@ impl PackageUpgrade {
     }
 
     /// Keeps system upgrades away from the packages. apt releases the hold of each package that it replaces.
-    fn hold(&self, context: Context<'_>, mut companions: Vec<Installed>) -> Result<(), PackageError> {
+    fn hold(&self, context: Context<'_>) -> Result<(), PackageError> {
         let installed = || packages::kubernetes(context.host);
+        let held = Vec::from_iter(self.held.iter().cloned());
         if self.manager == PackageManager::Apt {
-            companions.retain(|package| package.is_held);
             let names: Vec<String> =
-                installed()?.into_iter().chain(companions).map(|package| package.name).collect();
+                installed()?.into_iter().map(|package| package.name).chain(held).collect();
             return self.run(context, PackageAction::Hold(&names));
         }
         // A lock of dnf names the former version.
         let locked = packages::version_locked(context.host)?;
         if !locked.is_empty() {
             self.run(context, PackageAction::Unhold(&locked))?;
-            self.run(context, PackageAction::Hold(&locked))?;
+        }
+        if !held.is_empty() {
+            self.run(context, PackageAction::Hold(&held))?;
         }
         if installed()?.iter().all(|package| package.is_held) {
             return Ok(());
@@ -171,6 +197,7 @@ fn manager(host: &dyn Observe) -> Result<PackageManager, PackageError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::actions::act::Act;
     use crate::testbed::fake_host::FakeHost;
 
     #[test]
@@ -181,7 +208,7 @@ mod tests {
             };
             let mut host = FakeHost::ready();
             host.file(packages::DPKG, packages.iter().map(paragraph).collect::<String>());
-            let upgrade = PackageUpgrade::of(&host, "v1.36.8".parse().unwrap(), false).unwrap();
+            let upgrade = PackageUpgrade::of(&host, "v1.36.8".parse().unwrap(), &[]).unwrap();
             assert_eq!(upgrade.due(&host).unwrap(), expected);
             assert_eq!(upgrade.is_done(&host).unwrap(), is_done, "{packages:?}");
         };
@@ -194,6 +221,23 @@ mod tests {
         check(&[("kubelet", "install reinstreq half-installed", "1.36.8-1.1")], &["kubelet=1.36.8-*"], false);
         check(&[("kubelet", "install ok installed", "1.36.8-1.1")], &[], false);
         check(&[("kubelet", held, "1.36.8-1.1")], &[], true);
+    }
+
+    #[test]
+    fn a_resumed_upgrade_knows_the_holds_that_dpkg_has_released() {
+        let upgrade = |status: &str, earlier: &[Touch]| {
+            let paragraph =
+                |name, status| format!("Package: {name}\nStatus: {status} ok installed\nVersion: 1\n\n");
+            let packages = [("kubelet", status), ("cri-tools", status), ("kubernetes-cni", "install")];
+            let mut host = FakeHost::ready();
+            host.file(packages::DPKG, packages.map(|(name, status)| paragraph(name, status)).concat());
+            PackageUpgrade::of(&host, "v1.36.8".parse().unwrap(), earlier).unwrap()
+        };
+        let recorded: Vec<Touch> =
+            upgrade("hold", &[]).changes().filter_map(|change| change.touch()).collect();
+        let resumed = upgrade("install", &recorded);
+        assert!(resumed.is_resumed());
+        assert_eq!(Vec::from_iter(resumed.held), ["cri-tools"]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use cluster::api::version::KubernetesVersion;
 use host::{HostError, Observe};
 
-use crate::actions::host::change::{HostChange, INSTALL};
+use crate::actions::host::change::HostChange;
 use crate::actions::packages::PackageUpgrade;
 use crate::actions::packages::error::PackageError;
 use crate::change::Change;
@@ -21,10 +21,11 @@ pub(super) fn upgrade(
     version: &KubernetesVersion,
     resumed: Option<&Fold>,
 ) -> Result<Option<PackageUpgrade>, PackageError> {
-    let is_resumed = resumed.is_some_and(|run| run.touched.iter().any(|touch| touch.verb == INSTALL));
-    let upgrade = PackageUpgrade::of(host, version.clone(), is_resumed)?;
+    let upgrade =
+        PackageUpgrade::of(host, version.clone(), resumed.map_or(&[][..], |run| run.touched.as_slice()))?;
     let is_older = kubelet_version(host).is_none_or(|found| found.is_older_than(version));
-    Ok((is_resumed || is_older || !upgrade.is_done(host)? || runs_replaced_kubelet(host)).then_some(upgrade))
+    Ok((upgrade.is_resumed() || is_older || !upgrade.is_done(host)? || runs_replaced_kubelet(host))
+        .then_some(upgrade))
 }
 
 /// Whether the running kubelet is from before its package was upgraded.
