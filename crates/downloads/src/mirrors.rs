@@ -1,5 +1,7 @@
 //! Mirrors, which replace the projects' own servers.
 
+use cluster::api::login::without_login;
+
 /// The registry of images that name none.
 pub(crate) const DOCKER_HUB: &str = "docker.io";
 
@@ -17,7 +19,9 @@ struct Mirror {
 
 /// An invalid mirror specification.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is not a mirror: write https://MIRROR, or HOST=https://MIRROR for a single host")]
+#[error(
+    "{text:?} is not a mirror: write https://MIRROR, or HOST=https://MIRROR for a single host, without a login"
+)]
 pub struct BadMirror {
     text: String,
 }
@@ -83,7 +87,7 @@ impl Mirror {
         let is_plain =
             |part: &str| !part.is_empty() && !part.contains(|c: char| c.is_whitespace() || "?#@".contains(c));
         if !is_plain(server) || server.starts_with('/') || !host.is_none_or(is_plain) {
-            return Err(BadMirror { text: text.to_owned() });
+            return Err(BadMirror { text: without_login(text) });
         }
         Ok(Self { host: host.map(str::to_lowercase), base: base.to_owned() })
     }
@@ -132,7 +136,7 @@ mod tests {
             "=https://m",
             "https://me:secret@m",
         ] {
-            assert!(Mirrors::parse([text]).is_err(), "{text}");
+            assert!(!Mirrors::parse([text]).unwrap_err().to_string().contains("secret"), "{text}");
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cluster::api::login::Login;
 use cluster::api::version::KubernetesVersion;
 use host::parallel::in_parallel;
 use lifecycle::agent::requests::ObserveFacts;
@@ -88,13 +89,13 @@ impl Fleet<'_> {
             return if is_older { self.upgrade_runtime(site, bundle) } else { Ok(()) };
         }
         let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        self.run_node_prepare(site, &["--bundle", &path, "--digest", &bundle.digest])?;
+        self.run_node_prepare(site, &["--bundle", &path, "--digest", &bundle.digest], "")?;
         site.connection.forget_file(&path)
     }
 
-    fn run_node_prepare(&self, site: Site<'_>, flags: &[&str]) -> Result<(), FleetError> {
+    fn run_node_prepare(&self, site: Site<'_>, flags: &[&str], input: &str) -> Result<(), FleetError> {
         let ipv6 = self.file.has_ipv6_range().then_some("--ipv6");
-        site.operate(&[&["node", "prepare"], flags, ipv6.as_slice()].concat(), &[]).map(drop)
+        site.operate(&[&["node", "prepare"], flags, ipv6.as_slice()].concat(), input.as_bytes()).map(drop)
     }
 
     fn install_packages(&self, site: Site<'_>) -> Result<(), FleetError> {
@@ -104,14 +105,13 @@ impl Fleet<'_> {
             .map(|key| site.connection.bring_file(REPOSITORY_KEY, &Upload::new(&key.path)?))
             .transpose()?;
         let mut words = vec!["--packages", "--kubernetes-version", &self.file.kubernetes_version];
-        words.extend(
-            packages
-                .iter()
-                .flat_map(|packages| &packages.repository)
-                .flat_map(|address| ["--repository", address]),
-        );
+        let address = packages.and_then(|packages| packages.address()?.ok());
+        words.extend(address.iter().flat_map(|address| ["--repository", &address.url]));
+        // Other users can read the command lines of ssh and sudo, and sudo logs its own.
+        let login = address.as_ref().and_then(|address| address.login.as_ref());
+        words.extend(login.iter().flat_map(|_| ["--repository-login-file", "/dev/stdin"]));
         words.extend(key.iter().flat_map(|path| ["--repository-key", path]));
-        self.run_node_prepare(site, &words)?;
+        self.run_node_prepare(site, &words, login.map_or("", Login::expose))?;
         key.map_or(Ok(()), |path| site.connection.forget_file(&path))
     }
 

@@ -3,11 +3,12 @@
 use std::fmt;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
 use super::endpoint::parse_host_port;
 use super::ip::{Subnet, parse_ip};
+use super::login::RESERVED;
 use super::proxies::ProxyEnvironment;
 
 /// The word that stands in place of a URL to remove the proxy.
@@ -29,8 +30,6 @@ const ALWAYS_DIRECT: [&str; 12] = [
     ".cluster.local",
 ];
 
-/// The characters that are escaped in the credentials of a URL.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 const URL_EXAMPLE: &str =
     "write it like http://proxy.example.com:3128, or with a user like http://alice@proxy.example.com:3128";
 

@@ -22,6 +22,7 @@ pub mod http_proxy;
 pub mod image_reference;
 pub mod internal;
 pub mod ip;
+pub mod login;
 pub mod node_ranges;
 pub mod print;
 pub mod proxies;

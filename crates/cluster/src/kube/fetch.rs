@@ -11,6 +11,7 @@ use tokio::task::JoinHandle;
 
 use super::error::{Innermost, innermost};
 use super::{config, transport};
+use crate::api::login::{Login, without_login};
 use crate::tls::{Distrust, distrust};
 
 /// More than any release label or kubeconfig needs.
@@ -87,14 +88,14 @@ pub async fn fetch_at_most(
             FetchError::Connection { url: answer.url, reason }
         })
     };
-    let timed_out = |_| FetchError::TimedOut { url: url.to_owned(), limit };
+    let timed_out = |_| FetchError::TimedOut { url: without_login(url), limit };
     tokio::time::timeout(limit, content).await.map_err(timed_out)?
 }
 
 /// An HTTPS request.
 #[derive(Clone, Debug)]
 pub struct Question<'a> {
-    /// Must be an https URL.
+    /// Must be an https URL. A login in it is sent as the `Authorization` header, and no error shows it.
     pub url: &'a str,
     /// The `Authorization` header. It is not sent to redirect targets.
     pub authorization: Option<&'a str>,
@@ -127,12 +128,16 @@ pub async fn ask(
     limit: Duration,
     proxies: &Proxies<'_>,
 ) -> Result<Answer, FetchError> {
-    let timed_out = |_| FetchError::TimedOut { url: question.url.to_owned(), limit };
+    let timed_out = |_| FetchError::TimedOut { url: without_login(question.url), limit };
     tokio::time::timeout(limit, follow(question, proxies)).await.map_err(timed_out)?
 }
 
 async fn follow(question: &Question<'_>, proxies: &Proxies<'_>) -> Result<Answer, FetchError> {
-    let mut current = question.url.to_owned();
+    let (url, login) = Login::split(question.url);
+    let of_login = login.as_ref().map(Login::authorization);
+    let authorization = question.authorization.or(of_login.as_deref());
+    let question = &Question { url: &url, authorization, ..question.clone() };
+    let mut current = url.clone();
     for _ in 0..REDIRECT_LIMIT {
         let answer = send(question, &current, proxies).await?;
         if !answer.status.is_redirection() {
@@ -314,5 +319,18 @@ mod tests {
             client.get_raw("/api").await.unwrap_err()
         });
         check(asked, "api.example:6443", &error.to_string());
+    }
+
+    #[test]
+    fn no_error_shows_the_login_in_a_url() {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+        for scheme in ["https", "http"] {
+            let address = silent.local_addr().unwrap();
+            let url = format!("{scheme}://me:secret@{address}/a");
+            let error =
+                runtime.block_on(fetch_text(&url, Duration::from_millis(50), &|_, _| None)).unwrap_err();
+            assert!(error.to_string().contains(&format!("\"{scheme}://{address}/a\"")), "{error}");
+        }
     }
 }

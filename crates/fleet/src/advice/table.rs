@@ -70,6 +70,7 @@ pub const COUNTERPARTS: &[(&str, &str, Counterpart)] = &[
     ("node prepare", "packages", Value("packages")),
     (ANY, "repository", Value("packages.repository")),
     (ANY, "repository-key", Value("packages.repositoryKey")),
+    (ANY, "repository-login-file", Value("packages.repository")),
     (ANY, "registries", Value("registries")),
     (ANY, "http-proxy", Value("httpProxy.url")),
     (ANY, "http-proxy-password-file", Value("httpProxy.passwordFile")),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use cluster::api::dns_name::is_valid_subdomain;
+use cluster::api::login::has_login;
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::node_labels::{REGION, ZONE};
 use pki::PublicKeyPin;
@@ -53,6 +54,13 @@ impl ClusterFile {
                 );
             }
             _ => {}
+        }
+        // The URL stands on a host's command line, and the cluster records it.
+        if self.network_name().is_some_and(has_login) {
+            say(&["network"], "the URL cannot have a login; download the manifest, and name its file".into());
+        }
+        if let Some(Err(reason)) = self.packages.as_ref().and_then(|packages| packages.address()) {
+            say(&["packages", "repository"], reason.into());
         }
         if self.packages.is_some() && !self.bundle.0.is_empty() {
             say(&["packages"], "packages and bundle exclude each other; remove one of them".into());

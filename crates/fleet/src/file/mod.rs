@@ -167,7 +167,7 @@ described! {
         pub http_proxy: Option<HttpProxyFields>,
         /// A file beside this one with mirrors and credentials of image registries, as `node prepare --registries` takes it. The
         /// registries.yaml of k3s and RKE2 is read too.
-        #[changes(Rolling, "containerd restarts, and Pods keep running. A registry that you delete stays on the nodes.")]
+        #[changes(Rolling, "containerd restarts, and Pods keep running. A registry that you delete from that file is removed from the nodes.")]
         #[serde(default)]
         pub registries: Option<Registries>,
         /// Files for the API server, such as an audit policy. A policy with neither a log nor a webhook gets a rotated log in

@@ -261,3 +261,19 @@ fn files_and_hardening_become_settings_that_yield_to_the_users() {
     assert_ne!(first["extraVolumes"], api_server(b"kind: Other")["extraVolumes"]);
     assert_eq!(first, api_server(b"\xef\xbb\xbfkind: Policy"));
 }
+
+#[test]
+fn a_url_that_would_leak_its_password_or_add_a_source_is_refused() {
+    for (field, expected) in [
+        ("network: 'https://ann:hunter2@m/a.yaml'", "the URL cannot have a login"),
+        ("packages: {repository: \"http://ann:hunter2@m\\ndeb http://other\"}", "it must be one URL"),
+        ("manifests: [{name: a, chart: 'oci://ann:hunter2@m/a', version: 1.0.0}]", "helm registry login"),
+        (
+            "manifests: [{name: a, chart: a, repository: 'oci://ann:hunter2@m', version: 1.0.0}]",
+            "helm registry login",
+        ),
+    ] {
+        let found = faults(&GOOD.replace("\nhosts:", &format!("\n{field}\nhosts:"))).concat();
+        assert!(found.contains(expected) && !found.contains("hunter2"), "{found}");
+    }
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use cluster::api::login::without_login;
 use cluster::api::version::KubernetesVersion;
 use serde_json::{Value, json};
 
@@ -72,13 +73,13 @@ impl Source {
         self.variant() == Some(Variant::WithoutKubeProxy)
     }
 
-    /// The name, path or URL that the user gave.
+    /// The name, path or URL that the user gave, without a login.
     pub fn name(&self) -> String {
         match self {
             Self::Known(choice, None) => choice.name.to_owned(),
             Self::Known(choice, Some(version)) => format!("{}@{version}", choice.name),
             Self::File(path) => path.display().to_string(),
-            Self::Url(url) => url.clone(),
+            Self::Url(url) => without_login(url),
         }
     }
 
@@ -170,7 +171,7 @@ impl Source {
                 };
                 (text, format!("the manifest of {}", choice.network.title))
             }
-            Self::Url(url) => (download(context, url, None).await?, url.clone()),
+            Self::Url(url) => (download(context, url, None).await?, self.name()),
             Self::File(path) => {
                 let name = path.display().to_string();
                 let missing = || NetworkError::Unknown { name: name.clone() };
@@ -200,7 +201,7 @@ async fn download(
     url: &str,
     digest: Option<&'static str>,
 ) -> Result<String, NetworkError> {
-    let failed = |source| NetworkError::Download { url: url.to_owned(), digest, source };
+    let failed = |source| NetworkError::Download { url: without_login(url), digest, source };
     let content = context.fetch_at_most(url, FILE_SIZE_LIMIT, DOWNLOAD_TIMEOUT).await.map_err(failed)?;
     let text = String::from_utf8_lossy(&content).into_owned();
     if is_wanted(&text, digest) { Ok(text) } else { Err(NetworkError::Changed { url: url.to_owned() }) }

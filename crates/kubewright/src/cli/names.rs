@@ -132,6 +132,7 @@ names! {
     REGISTRIES: str = "registries",
     REPOSITORY: str = "repository",
     REPOSITORY_KEY: str = "repository-key",
+    REPOSITORY_LOGIN_FILE: str = "repository-login-file",
     RESTART_WORKLOADS: bool = "restart-workloads",
     RESULTS: str = "results",
     ROOTFS: str = "rootfs",

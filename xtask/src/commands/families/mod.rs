@@ -94,10 +94,8 @@ const BUSY: &str = r#"perl -MFcntl -e '
 const REGISTRY: &str = include_str!("registry.sh");
 const REGISTRIES: &str = "\
 registry.k8s.io:
-  mirrors: ['https://127.0.0.1:5001']
+  mirrors: [{url: 'https://127.0.0.1:5001', username: nodes, password: 'it''s: #1'}]
   ca: /run/registry/tls.crt
-  username: nodes
-  password: 'it''s: #1'
 ";
 /// The state directories of package managers, podman and cri-dockerd, below `/var/lib`.
 const BOOKS: [&str; 7] =

@@ -6,6 +6,7 @@ use super::token::validate_token;
 use crate::api::System;
 use crate::api::endpoint::{explain_host_port, split_host_port};
 use crate::api::finding::{Field, Finding, Kind};
+use crate::api::login::without_login;
 use crate::api::url::Url;
 use crate::api::v1beta4::JoinConfiguration;
 use crate::api::v1beta4::types::{BootstrapTokenDiscovery, Discovery};
@@ -91,7 +92,8 @@ fn validate_bootstrap_token(discovery: &BootstrapTokenDiscovery, field: &Field) 
 
 /// Accepts an existing file or an https URL.
 fn validate_kubeconfig(path: &str, system: System, file: DiscoveryFile, field: &Field) -> Option<Finding> {
-    let neither = || Some(field.invalid(path, "not a valid HTTPS URL or a file on disk"));
+    let shown = without_login(path);
+    let neither = || Some(field.invalid(shown.as_str(), "not a valid HTTPS URL or a file on disk"));
     // A drive is no scheme.
     if system == System::Windows && system.is_absolute(path) {
         return neither().filter(|_| file == DiscoveryFile::Absent);
@@ -100,6 +102,6 @@ fn validate_kubeconfig(path: &str, system: System, file: DiscoveryFile, field: &
         Err(_) => neither(),
         Ok(url) if url.scheme.is_empty() && file == DiscoveryFile::Absent => neither(),
         Ok(url) if url.scheme.is_empty() || url.scheme == "https" => None,
-        Ok(_) => Some(field.invalid(path, "if a URL is used, the scheme must be https")),
+        Ok(_) => Some(field.invalid(shown.as_str(), "if a URL is used, the scheme must be https")),
     }
 }

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster::api::dns_name::is_valid_subdomain;
+use cluster::api::login::has_login;
 use cluster::api::schema::GoDuration;
 use host::Observe;
 use host::diagnostic::Fault;
@@ -194,6 +195,12 @@ impl ManifestEntry {
                     && remote.is_some()
                     && !self.version.as_ref().map_or(chart_digest.is_some(), is_exact),
                 "a chart that is downloaded needs an exact version, such as 3.13.0".into(),
+            ),
+            (
+                "chart",
+                remote.as_ref().is_some_and(|it| it.registry().is_some() && has_login(&it.name)),
+                "an oci:// address cannot have a login; remove it, and run: helm registry login REGISTRY"
+                    .into(),
             ),
             (
                 "chart",

@@ -7,8 +7,8 @@ use std::process::Command;
 
 use host::ShellWord;
 use kubeadm::secrets;
-use serde_json::json;
-use tempfile::{NamedTempFile, TempDir};
+use serde_json::{Value, json};
+use tempfile::TempDir;
 
 use super::HelmError;
 use super::program::{Helm, HelmVersion, OLDEST_VERSION, failure, run, run_with_limit};
@@ -27,6 +27,7 @@ impl Helm<'_> {
             ChartSource::Directory(path) | ChartSource::Archive(path) => path.clone(),
             ChartSource::Remote(remote) => match archive_in(self.download(chart, remote)?.directory.path()) {
                 Ok(archive) => archive,
+                Err(error) if secret_url(remote).is_some() => return Err(error),
                 // A wrapper of Helm may not share this machine's temporary directory.
                 Err(_) => return Ok(remote.arguments()),
             },
@@ -54,18 +55,12 @@ impl Helm<'_> {
         if remote.digest().is_some() {
             self.require(VERSION_WITH_DIGESTS, "a chart with a digest")?;
         }
+        if let Some(url) = secret_url(remote) {
+            return self.pull_privately(url, remote, destination).map(|()| shown_command(remote));
+        }
         let Some(url) = &remote.repository else {
             return run(self.pull_command(remote, destination), "").map(|_| shown_command(remote));
         };
-        if secrets::value(url) != *url {
-            // Other users of this machine can read a command line.
-            let mut list = NamedTempFile::new().map_err(not_stored)?;
-            let text = json!({ "repositories": [{ "name": "chart", "url": url }] }).to_string();
-            list.write_all(text.as_bytes()).map_err(not_stored)?;
-            return self
-                .pull_from_added("chart", Some(list.path()), remote, destination)
-                .map(|_| shown_command(remote));
-        }
         let mut last_error = None;
         for added in
             self.repositories().iter().filter(|it| it.url.trim_end_matches('/') == url.trim_end_matches('/'))
@@ -79,6 +74,28 @@ impl Helm<'_> {
             || run(self.pull_command(remote, destination), "").map(|_| shown_command(remote)),
             Err,
         )
+    }
+
+    /// Gives Helm the URL in a private file, because other users of this machine can read a command line.
+    fn pull_privately(&self, url: &str, remote: &RemoteChart, destination: &Path) -> Result<(), HelmError> {
+        let directory = temporary_directory()?;
+        let write = |name: &str, content: Value| {
+            let mut file = tempfile::Builder::new().prefix(name).rand_bytes(0).tempfile_in(&directory)?;
+            file.write_all(content.to_string().as_bytes()).map(|()| file)
+        };
+        let list = json!({ "repositories": [{ "name": "chart", "url": url }] });
+        let list = write("repositories.yaml", list).map_err(not_stored)?;
+        if remote.repository.is_some() {
+            return self.pull_from_added("chart", Some(list.path()), remote, destination).map(drop);
+        }
+        // Helm reads the URL of an archive from no other file than the cached index of a repository.
+        let entry = json!({ "apiVersion": "v2", "name": "archive", "version": "1.0.0", "urls": [url] });
+        let index = json!({ "apiVersion": "v1", "entries": { "archive": [entry] } });
+        let _index = write("chart-index.yaml", index).map_err(not_stored)?;
+        let listed = RemoteChart { repository: None, name: "chart/archive".into(), version: None };
+        let mut helm = self.pull_command(&listed, destination);
+        helm.env("HELM_REPOSITORY_CACHE", directory.path()).env("HELM_REPOSITORY_CONFIG", list.path());
+        run(helm, "").map(drop)
     }
 
     /// Helm uses the login of a repository only if it is given by its name, and then relies on a cached index. A new one is
@@ -117,6 +134,12 @@ impl Helm<'_> {
         command.arg(destination).args(remote.arguments());
         command
     }
+}
+
+/// The URL of the chart's repository or archive, if it has a login or a token.
+fn secret_url(remote: &RemoteChart) -> Option<&str> {
+    let archive = Some(&remote.name).filter(|name| remote.registry().is_none() && name.contains(['@', '?']));
+    remote.repository.as_ref().or(archive).map(String::as_str).filter(|url| secrets::value(url) != *url)
 }
 
 fn shown_command(remote: &RemoteChart) -> String {

@@ -130,6 +130,22 @@ fn a_password_in_the_url_of_a_repository_is_in_no_argument_or_message() {
 }
 
 #[test]
+fn a_password_in_the_url_of_an_archive_is_in_no_argument_or_message() {
+    for url in ["https://anna:314159@example.org/shop.tgz", "https://example.org/shop.tgz?token=x314159"] {
+        let stand_in = StandIn::new(
+            r#"pull*) find "$HELM_REPOSITORY_CACHE" -type f -perm 600 | xargs grep -l 314159 | grep index && touch "$3/shop.tgz";;"#,
+        );
+        let chart = remote(None, url);
+        stand_in.template(&chart).unwrap();
+        // A wrapper of Helm may leave no file.
+        let wrapper = StandIn::new("pull*) ;;");
+        let reason = wrapper.template(&remote(None, url)).unwrap_err().reason();
+        let shown = format!("{reason} {} {} {:?}", stand_in.calls(), wrapper.calls(), chart.download);
+        assert!(!shown.contains("314159"), "{shown}");
+    }
+}
+
+#[test]
 fn a_missing_login_is_named() {
     let warning = "WARNING: the file is world-readable. This is insecure. Location: /dev/null";
     for (chart, error, help) in [

@@ -23,7 +23,7 @@ pub use images::{Presence, import_archives, import_images, import_sentence};
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::Layout;
 use crate::actions::bundled::parts::{PART, Parts, read_in_parts};
-use crate::actions::host::replacement::in_place_of;
+use crate::actions::host::replacement::{in_place_of, is_private};
 use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::context::event::node::NodeNotice;
 use crate::context::event::{Notice, Warning, WarningPrefix};
@@ -387,14 +387,14 @@ impl Bundled {
 }
 
 /// Writes a file and creates its parent directories. A replaced file keeps its owner and does not become readable by
-/// more users. Programs always belong to root and get `mode`.
+/// more users. Programs and private files always belong to root and get `mode`.
 pub fn write_file(host: &dyn Host, path: &Path, mode: u32, content: &[u8]) -> Result<(), PrepareError> {
     if let Some(directory) = path.parent() {
         host.create_directories(directory, 0o755)?;
     }
     let file = FileSpec::new(path, mode, content);
     let is_program = mode & 0o111 != 0;
-    Ok(host.write_file(&if is_program { file } else { in_place_of(host, file)? })?)
+    Ok(host.write_file(&if is_program || is_private(mode) { file } else { in_place_of(host, file)? })?)
 }
 
 /// Returns the progress event for an action.

@@ -11,6 +11,11 @@ pub fn replace(host: &dyn Host, file: FileSpec<'_>) -> Result<(), HostError> {
     host.write_file(&in_place_of(host, FileSpec { path: &path, ..file })?)
 }
 
+/// Whether only the owner can use a file with this mode.
+pub fn is_private(mode: u32) -> bool {
+    mode & 0o077 == 0
+}
+
 /// The path with symbolic links resolved, or the path itself if the file does not exist.
 pub fn place(host: &dyn Host, path: &Path) -> Result<PathBuf, HostError> {
     Ok(host.canonical(path)?.unwrap_or_else(|| path.into()))

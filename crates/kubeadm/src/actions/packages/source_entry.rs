@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use cluster::api::login::without_login;
 use host::packages::PackageManager;
 
 /// Words by which the address, the ID or the file of a source names Kubernetes.
@@ -84,7 +85,7 @@ impl SourceEntry {
         let root = self.address.trim_end_matches('/');
         if manager != PackageManager::Apt {
             let remote = self.key_words().find(|word| !word.starts_with("file:"));
-            return remote.map_or_else(|| format!("{root}/repodata/repomd.xml.key"), without_credentials);
+            return remote.map_or_else(|| format!("{root}/repodata/repomd.xml.key"), without_login);
         }
         // The suite of a flat repository is a directory.
         let directory =
@@ -111,14 +112,8 @@ impl SourceEntry {
 /// An address as apt compares it: without scheme, credentials, escaped colons and outer slashes.
 pub(super) fn plain(word: &str) -> String {
     let word = word.replace("%3a", ":").replace("%3A", ":");
-    let word = without_credentials(word.strip_prefix("URIs:").unwrap_or(&word));
+    let word = without_login(word.strip_prefix("URIs:").unwrap_or(&word));
     word.split_once(':').map_or(word.as_str(), |(_, rest)| rest).trim_matches('/').to_owned()
-}
-
-fn without_credentials(address: &str) -> String {
-    let Some((scheme, rest)) = address.split_once("://") else { return address.into() };
-    let server = rest.split('/').next().unwrap_or_default();
-    format!("{scheme}://{}", rest.get(server.rfind('@').map_or(0, |end| end + 1)..).unwrap_or(rest))
 }
 
 /// A part of a file, and where it is.
@@ -166,7 +161,7 @@ fn parse_line(Piece { text, span, line_number }: Piece<'_>) -> Option<SourceEntr
     let is_comment = text.trim_start().starts_with('#');
     Some(SourceEntry {
         span,
-        address: without_credentials(words.next().filter(|address| address.contains(':'))?),
+        address: without_login(words.next().filter(|address| address.contains(':'))?),
         label: words.next()?.into(),
         keys: keys.unwrap_or_default().trim_matches('"').into(),
         is_source_code: kind != "deb",
@@ -187,7 +182,7 @@ fn parse_paragraph(Piece { text, span, .. }: Piece<'_>) -> Vec<SourceEntry> {
     }
     let entry = |address: &str| SourceEntry {
         span: span.clone(),
-        address: without_credentials(address),
+        address: without_login(address),
         label: value(&found, "suites").split_whitespace().next().unwrap_or_default().into(),
         keys: value(&found, SIGNED_BY).into(),
         is_source_code: value(&found, "types").split_whitespace().all(|kind| kind != "deb"),
@@ -203,7 +198,7 @@ fn parse_section(Piece { text, span, .. }: Piece<'_>) -> Option<SourceEntry> {
     let addresses = ["baseurl", "mirrorlist", "metalink"].map(|name| value(&found, name));
     Some(SourceEntry {
         span,
-        address: without_credentials(addresses.iter().find_map(|it| it.split_whitespace().next())?),
+        address: without_login(addresses.iter().find_map(|it| it.split_whitespace().next())?),
         label: id.into(),
         keys: value(&found, "gpgkey").into(),
         switched_off: is_off(value(&found, "enabled"))

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use cluster::api::login::has_login;
 use host::files::FileSpec;
 use host::packages::PackageManager;
 use host::{Host, HostError, Observe};
@@ -11,7 +12,7 @@ use pki::OpenPgpKey;
 use super::source_entry::{SourceEntry, plain};
 use crate::Context;
 use crate::actions::bundled::doing;
-use crate::actions::host::replacement::replace;
+use crate::actions::host::replacement::{in_place_of, is_private, place};
 use crate::observed::packages::EXCLUDED;
 
 const APT_LIST: &str = "/etc/apt/sources.list";
@@ -203,11 +204,21 @@ impl Sources {
         Ok(())
     }
 
-    /// Writes the changed files to their places. Of a link, its target is written.
+    /// Writes the changed files to their places. Of a link, its target is written. A file that names the Kubernetes repository
+    /// and has a login in a URL becomes private.
     pub fn save(&self, context: Context<'_>) -> Result<(), HostError> {
-        for file in self.files.iter().filter(|file| file.is_changed) {
-            context.tell(doing(&format!("write {}", file.path.display())));
-            replace(context.host, FileSpec::new(&file.path, 0o644, &file.bytes()))?;
+        let (host, of_kubernetes) = (context.host, self.of_kubernetes());
+        for file in &self.files {
+            let path = place(host, &file.path)?;
+            let is_exposed = of_kubernetes.iter().any(|entry| entry.file == file.path)
+                && file.text.split_whitespace().any(has_login)
+                && host.info(&path)?.is_some_and(|found| !is_private(found.mode));
+            if file.is_changed || is_exposed {
+                context.tell(doing(&format!("write {}", file.path.display())));
+                let content = file.bytes();
+                let new = FileSpec::new(&path, if is_exposed { 0o600 } else { 0o644 }, &content);
+                host.write_file(&if is_exposed { new } else { in_place_of(host, new)? })?;
+            }
         }
         Ok(())
     }
@@ -290,6 +301,22 @@ mod tests {
             "k8s-1.35",
             "[k8s-1.35]\nbaseurl = https://m/vNEW/rpm/\ngpgkey=https://m/vNEW/rpm/key file:///k/1.35\n\n[cri-o]\nbaseurl=https://m/c/v1.35/\n",
         );
+    }
+
+    #[test]
+    fn a_list_of_kubernetes_with_a_password_becomes_private() {
+        let mode = |name: &str, login: &str| {
+            let (path, mut host) = (format!("{APT_DIRECTORY}/{name}.list"), FakeHost::ready());
+            host.file(&path, format!("deb https://{login}m/ /\n")).owned(&path, 0, 0, 0o644);
+            let testbed = crate::testbed::Testbed::new(host);
+            let (mode, _) = testbed.run(async |context| {
+                Sources::load(context.host, PackageManager::Apt).unwrap().save(context).unwrap();
+                context.host.info(Path::new(&path)).unwrap().unwrap().mode
+            });
+            mode
+        };
+        assert_eq!(mode("kubernetes", "ann:hunter2@"), 0o600);
+        assert_eq!([mode("kubernetes", ""), mode("other", "ann:hunter2@")], [0o644; 2]);
     }
 
     #[test]

@@ -97,6 +97,7 @@ const PREPARE: Command = Command::run(
             "",
             "With --packages: file with the key that signs the packages. Default: the key in the repository.",
         ),
+        Flag::text("repository-login-file", "", "With --repository: file with the login of the mirror, as USER:PASSWORD."),
         Flag::switch("crictl", "With --packages: also install crictl."),
         Flag::text(
             "bin-dir",
@@ -119,7 +120,7 @@ const PREPARE: Command = Command::run(
             "registries",
             "",
             "YAML file with mirrors and credentials of image registries, for containerd. It maps the name of a registry to \
-             'mirrors' (a list of URLs), 'ca' (a file), 'username' and 'password'. A mirror can have credentials of its own: \
+             'mirrors' (a list of URLs), 'ca' (a file), 'username' and 'password'. A mirror gets only credentials of its own: \
              'url', 'username' and 'password'.",
         ),
         Flag::text(

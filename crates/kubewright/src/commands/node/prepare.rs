@@ -3,15 +3,15 @@
 mod http_proxy;
 
 use std::iter;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cluster::api::http_proxy::HttpProxySetting;
-use host::Code;
+use host::{Code, Secret};
 use kubeadm::Context;
 use kubeadm::actions::bundled;
 use lifecycle::machine::prepare::{
-    LateImages, Obstacle, Preparation, PrepareOutcome, PrepareRequest, Prepared, Repository, ServiceRoute,
-    Source, is_bare, is_in_use, prepare,
+    LateImages, Obstacle, Preparation, PrepareOutcome, PrepareRequest, Prepared, Repository,
+    RepositoryAddress, ServiceRoute, Source, is_bare, is_in_use, prepare,
 };
 use serde_json::{Value, json};
 
@@ -21,7 +21,7 @@ use crate::commands::bundle::published::Wanted;
 use crate::commands::{Command, Failure, bundle, wait};
 
 /// The flags that require `--packages`.
-const OF_PACKAGES: [Name<str>; 2] = [names::REPOSITORY, names::REPOSITORY_KEY];
+const OF_PACKAGES: [Name<str>; 3] = [names::REPOSITORY, names::REPOSITORY_KEY, names::REPOSITORY_LOGIN_FILE];
 
 /// The closing message of a dry run.
 pub(super) const NOTHING_CHANGED: &str = "\nNothing was changed.\n";
@@ -161,7 +161,7 @@ fn with_source(
                 ));
             }
         }
-        return prepare(Source::Packages(repository(command)), &mut iter::empty());
+        return prepare(Source::Packages(repository(command)?), &mut iter::empty());
     }
     let given = OF_PACKAGES.into_iter().find(|name| flags.changed(*name)).map(Name::text);
     if let Some(name) = given.or(flags.bool(names::CRICTL).then_some("crictl")) {
@@ -194,19 +194,45 @@ fn with_source(
     prepare(Source::Bundle { path, pin }, &mut iter::empty())
 }
 
-fn repository(command: &Command<'_>) -> Repository {
+fn repository(command: &Command<'_>) -> Result<Repository, Failure> {
     let flags = &command.invocation.flags;
     let newest = command.context.release.version.clone();
     let version = match flags.string(names::KUBERNETES_VERSION) {
         "" => format!("v{}.{}", newest.major, newest.minor),
         named => named.to_owned(),
     };
-    Repository {
-        address: flags.changed(names::REPOSITORY).then(|| flags.string(names::REPOSITORY).to_owned()),
+    let login = read_secret(command, names::REPOSITORY_LOGIN_FILE)?;
+    if login.is_some() && !flags.changed(names::REPOSITORY) {
+        return Err(usage(
+            "--repository-login-file has a meaning only with --repository",
+            "remove it, or add --repository",
+        ));
+    }
+    let parse = || {
+        RepositoryAddress::parse(
+            flags.string(names::REPOSITORY),
+            login.as_ref().map(|it| it.expose().as_str()),
+        )
+        .map_err(|reason| usage(&format!("--repository: {reason}"), "see: kubewright node prepare --help"))
+    };
+    Ok(Repository {
+        address: flags.changed(names::REPOSITORY).then(parse).transpose()?,
         version,
         key: Some(flags.string(names::REPOSITORY_KEY)).filter(|path| !path.is_empty()).map(PathBuf::from),
         has_crictl: flags.bool(names::CRICTL),
+    })
+}
+
+/// Reads the file with a password that a flag names, if the flag is set.
+fn read_secret(command: &Command<'_>, flag: Name<str>) -> Result<Option<Secret<String>>, Failure> {
+    let path = command.invocation.flags.string(flag);
+    if path.is_empty() {
+        return Ok(None);
     }
+    let content = command.context.host.read_small_text(Path::new(path)).map_err(|e| Failure::of(&e))?;
+    let missing = || usage(&format!("{path} does not exist"), "name a file that has the password");
+    let content = Secret::new(content.ok_or_else(missing)?);
+    Ok(Some(Secret::new(String::from_utf8_lossy(content.expose()).into_owned())))
 }
 
 pub(super) fn usage(message: &str, help: &str) -> Failure {

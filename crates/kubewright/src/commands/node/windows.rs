@@ -27,6 +27,7 @@ const OF_LINUX: [&str; 20] = [
     names::REGISTRIES.text(),
     names::REPOSITORY.text(),
     names::REPOSITORY_KEY.text(),
+    names::REPOSITORY_LOGIN_FILE.text(),
     names::ROUTE.text(),
     names::SELINUX.text(),
     names::SERVICE_CIDR.text(),

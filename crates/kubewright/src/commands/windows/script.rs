@@ -1,5 +1,6 @@
 //! `windows script`: prints PowerShell that downloads Kubewright and a bundle, and prepares or upgrades a Windows machine.
 
+use cluster::api::login::has_login;
 use cluster::api::version::KubernetesVersion;
 use host::Code;
 use kubeadm::actions::bundled::Pin;
@@ -52,7 +53,7 @@ fn sums_digest(flags: &Flags) -> Result<Option<String>, Failure> {
 /// Validates `--from`. Errors do not repeat the URL, which may contain a secret.
 fn directory(url: &str, is_pinned: bool) -> Result<&str, Failure> {
     let url = url.trim_end_matches('/');
-    match url.split_once("://").filter(|_| !url.contains(['?', '#'])) {
+    match url.split_once("://").filter(|_| !url.contains(['?', '#']) && !has_login(url)) {
         Some(("https", _)) => Ok(url),
         Some(("http", _)) if is_pinned => Ok(url),
         Some(("http", _)) => Err(usage(
@@ -61,7 +62,7 @@ fn directory(url: &str, is_pinned: bool) -> Result<&str, Failure> {
         )),
         _ => Err(usage(
             "--from is not the URL of a directory".into(),
-            "give a URL without a query, such as https://files.example.com/k8s",
+            "give a URL without a login or a query, such as https://files.example.com/k8s",
         )),
     }
 }

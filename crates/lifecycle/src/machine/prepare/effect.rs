@@ -8,6 +8,7 @@ use host::{Diagnostic, Host, Observe};
 use kubeadm::Context;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::{doing, write_file};
+use kubeadm::actions::host::replacement::is_private;
 use kubeadm::actions::node::containerd::{CONFIG, Unfit, effect};
 use kubeadm::actions::packages::renewal::renew_expired_key;
 
@@ -123,17 +124,18 @@ pub(crate) fn apt_sources(host: &dyn Observe) -> Result<Vec<String>, PrepareErro
 
 /// Files as they were before this run. The record has them as they were before the first.
 #[derive(Default)]
-struct Former(Vec<(PathBuf, Option<Vec<u8>>)>);
+struct Former(Vec<(PathBuf, u32, Option<Vec<u8>>)>);
 
 impl Former {
     fn add(&mut self, host: &dyn Observe, path: &Path) -> Result<(), PrepareError> {
-        self.0.push((path.into(), host.read(path)?));
+        let is_secret = host.info(path)?.is_some_and(|file| is_private(file.mode));
+        self.0.push((path.into(), if is_secret { 0o600 } else { 0o644 }, host.read(path)?));
         Ok(())
     }
 
     fn put_back(&self, host: &dyn Host) -> Result<(), PrepareError> {
-        self.0.iter().rev().try_for_each(|(path, content)| match content {
-            Some(content) => write_file(host, path, 0o644, content),
+        self.0.iter().rev().try_for_each(|(path, mode, content)| match content {
+            Some(content) => write_file(host, path, *mode, content),
             None => Ok(host.remove_file(path).map(drop)?),
         })
     }

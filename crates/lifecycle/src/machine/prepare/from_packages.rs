@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use cluster::api::login::without_login;
 use cluster::artifacts::layout::THIS_PROGRAM;
-use host::packages::{PackageManager, REPOSITORY};
+use host::packages::PackageManager;
 use host::{HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::bundled::ITSELF;
@@ -14,17 +15,13 @@ use kubeadm::observed::distribution::{Distribution, Family, RUNTIME_PACKAGES};
 use super::effect::apt_sources;
 use super::facts::{CONTAINERD, Facts};
 use super::from_bundle::is_installed;
+use super::repository::{APT_LIST, PUBLISHED, RepositoryAddress, RepositoryFile, list_path};
 use super::runtime;
 use super::step::{Content, Step};
 use kubeadm::observed::packages::{self, CRICTL, EXCLUDED};
 
-/// Where Kubernetes publishes packages.
-pub const PUBLISHED: &str = "https://pkgs.k8s.io/core:/stable:";
 /// The packages that every node needs. Kubewright replaces the kubeadm package.
 const NEEDED: [&str; 3] = ["kubelet", "kubectl", "kubernetes-cni"];
-const APT_LIST: &str = "/etc/apt/sources.list.d/kubernetes.list";
-/// The path of the repository key on rpm-based distributions.
-const RPM_KEY: &str = "/etc/pki/rpm-gpg/RPM-GPG-KEY-kubernetes";
 /// The paths of the kubelet's systemd drop-in. The packages kubeadm and kubewright-kubeadm install one. If none exists,
 /// the first path is written.
 const DROP_INS: [&str; 2] = [
@@ -35,8 +32,8 @@ const DROP_INS: [&str; 2] = [
 /// The package repository for a Kubernetes version.
 #[derive(Clone, Debug)]
 pub struct Repository {
-    /// The base URL, with one directory per minor version; `None` for the host's mirror, or else for [`PUBLISHED`].
-    pub address: Option<String>,
+    /// `None` stands for the host's mirror, or else for [`PUBLISHED`].
+    pub address: Option<RepositoryAddress>,
     /// A patch version, or a minor version such as `v1.37` for its latest patch release.
     pub version: String,
     /// The file with the signing key; `None` to download the key from the repository.
@@ -52,7 +49,7 @@ pub(super) struct Packages {
     /// The distribution's package name for the container runtime.
     runtime: &'static str,
     /// The files that configure the repository.
-    files: Vec<(PathBuf, Vec<u8>)>,
+    files: Vec<RepositoryFile>,
     /// The exact version, such as `1.37.2`, if one was requested.
     patch: Option<String>,
     has_crictl: bool,
@@ -68,12 +65,13 @@ impl Packages {
         let (minor, patch) = parse_version(&repository.version)
             .ok_or_else(|| PrepareError::PackageVersion { version: repository.version.clone() })?;
         let kind = if manager == PackageManager::Apt { "deb" } else { "rpm" };
-        let address = repository.address.as_deref().unwrap_or(PUBLISHED);
-        let place = format!("{}/{minor}/{kind}/", address.trim_end_matches('/'));
+        let address = repository.address.clone().unwrap_or_else(RepositoryAddress::published);
+        let place = format!("{}/{minor}/{kind}/", address.url);
         let published =
             if manager == PackageManager::Apt { "Release.key" } else { "repodata/repomd.xml.key" };
         let key = async || {
-            let content = key(context, repository.key.as_deref(), &format!("{place}{published}")).await?;
+            let url = address.with_login(&format!("{place}{published}"));
+            let content = key(context, repository.key.as_deref(), &url).await?;
             Ok::<_, PrepareError>(match repository.key {
                 Some(_) => content,
                 None => accept_published_key(context, manager, &place, content)?,
@@ -82,10 +80,12 @@ impl Packages {
         let is_default = repository.address.is_none() && repository.key.is_none();
         let mirror = if is_default { for_mirror(host, manager, &minor)? } else { None };
         let files = match (mirror, manager) {
-            (Some(content), _) => vec![(repository_file(manager).into(), content)],
-            (None, PackageManager::Apt) if is_listed_by_others(host, &place)? => Vec::new(),
-            (None, PackageManager::Apt) => for_apt(&place, key().await?),
-            (None, _) => for_rpm(manager, &place, key().await?),
+            (Some(content), _) => vec![RepositoryFile::list(manager, content)],
+            (None, PackageManager::Apt) if is_listed_by_others(host, &place)? => {
+                Vec::from_iter(address.apt_login())
+            }
+            (None, PackageManager::Apt) => address.for_apt(&place, key().await?),
+            (None, _) => address.for_rpm(manager, &place, key().await?),
         };
         let version = patch.as_ref().map_or_else(|| minor.clone(), |patch| format!("v{patch}"));
         let has_crictl = repository.has_crictl;
@@ -109,14 +109,8 @@ impl Packages {
         let brings_runtime = facts.other_runtime().is_none() && host.find_program(CONTAINERD).is_none();
         names.extend(brings_runtime.then(|| self.runtime.to_owned()));
         let mut steps = Vec::new();
-        for (path, content) in &self.files {
-            if host.read(path)?.as_ref() != Some(content) {
-                let content = Content::Made(content.clone());
-                // The address of a mirror may contain a password, so its file must not become more readable.
-                let earlier = host.info(path)?.filter(|_| path == Path::new(repository_file(self.manager)));
-                let mode = earlier.map_or(0o644, |file| file.mode & 0o644);
-                steps.push(Step::Write { path: path.clone(), mode, content });
-            }
+        for RepositoryFile { path, mode, content } in &self.files {
+            steps.extend(Step::write_if_needed(host, Path::new(path), *mode, content)?);
         }
         if !names.is_empty() {
             steps.push(Step::Install { manager: self.manager, names });
@@ -212,9 +206,11 @@ async fn key(context: Context<'_>, file: Option<&Path>, address: &str) -> Result
 /// Whether apt has the repository from another file. It refuses all its sources if two entries name different keys for one.
 fn is_listed_by_others(host: &dyn Observe, place: &str) -> Result<bool, PrepareError> {
     // apt compares without the scheme.
-    let plain = |url: &str| url.split_once(':').map(|(_, rest)| rest.trim_matches('/').to_owned());
+    let plain =
+        |url: &str| without_login(url).split_once(':').map(|(_, rest)| rest.trim_matches('/').to_owned());
     let own = String::from_utf8_lossy(&host.read(Path::new(APT_LIST))?.unwrap_or_default()).into_owned();
-    let is_own = own.lines().any(|line| line.starts_with("deb") && line.contains(place));
+    let mut words = own.lines().filter(|line| line.starts_with("deb")).flat_map(str::split_whitespace);
+    let is_own = words.any(|word| without_login(word).contains(place));
     Ok(apt_sources(host)?.iter().any(|url| plain(url) == plain(place)) && !is_own)
 }
 
@@ -226,7 +222,7 @@ fn for_mirror(
     manager: PackageManager,
     minor: &str,
 ) -> Result<Option<Vec<u8>>, HostError> {
-    let content = host.read(Path::new(repository_file(manager)))?.unwrap_or_default();
+    let content = host.read(Path::new(list_path(manager)))?.unwrap_or_default();
     let mut lines: Vec<&[u8]> = content.split_inclusive(|byte| *byte == b'\n').collect();
     let is_mirror = |line: &&[u8]| {
         let line = String::from_utf8_lossy(line);
@@ -242,33 +238,6 @@ fn for_mirror(
         lines.insert(position, exclusion.as_bytes());
     }
     Ok(Some(lines.concat()))
-}
-
-/// Returns the file that names the Kubernetes repository.
-fn repository_file(manager: PackageManager) -> &'static str {
-    match manager {
-        PackageManager::Apt => APT_LIST,
-        PackageManager::Zypper => "/etc/zypp/repos.d/kubernetes.repo",
-        PackageManager::Dnf | PackageManager::Yum => "/etc/yum.repos.d/kubernetes.repo",
-    }
-}
-
-/// Returns the key and the source list for apt. The key is trusted for this repository only, and its extension tells
-/// apt whether it is armored.
-fn for_apt(place: &str, key: Vec<u8>) -> Vec<(PathBuf, Vec<u8>)> {
-    let kind = if key.starts_with(b"-----BEGIN") { "asc" } else { "gpg" };
-    let keyring = format!("/etc/apt/keyrings/kubernetes-apt-keyring.{kind}");
-    let list = format!("deb [signed-by={keyring}] {place} /\n");
-    vec![(keyring.into(), key), (APT_LIST.into(), list.into())]
-}
-
-/// Returns the key and the repository file for rpm-based managers. The key is a local file, because they would
-/// otherwise download it themselves, even over an insecure connection.
-fn for_rpm(manager: PackageManager, place: &str, key: Vec<u8>) -> Vec<(PathBuf, Vec<u8>)> {
-    let list = format!(
-        "[{REPOSITORY}]\nname=Kubernetes\nbaseurl={place}\nenabled=1\ngpgcheck=1\ngpgkey=file://{RPM_KEY}\nexclude={EXCLUDED}\n"
-    );
-    vec![(RPM_KEY.into(), key), (repository_file(manager).into(), list.into())]
 }
 
 fn is_any(host: &dyn Observe, paths: &[&str]) -> Result<bool, HostError> {
@@ -304,9 +273,10 @@ mod tests {
     use kubeadm::testbed::fake_host::{FakeHost, output};
 
     use super::*;
+    use crate::machine::prepare::repository::RPM_KEY;
 
     fn repository(version: &str) -> Repository {
-        let address = Some("file:///srv/packages".to_owned());
+        let address = RepositoryAddress::parse("file:///srv/packages", None).ok();
         Repository { address, version: version.to_owned(), key: None, has_crictl: false }
     }
 
@@ -391,7 +361,7 @@ mod tests {
             (PackageManager::Zypper, "baseurl=https://pkgs.k8s.io/core:/stable:/v1.37/rpm/\n", false),
         ] {
             let mut machine = FakeHost::ready();
-            machine.file(repository_file(manager), content);
+            machine.file(list_path(manager), content);
             assert_eq!(for_mirror(&machine, manager, "v1.37").unwrap().is_some(), expected, "{content}");
         }
     }
@@ -402,24 +372,24 @@ mod tests {
         let expected = format!("[kubernetes]\nexclude={EXCLUDED}\n{address}");
         for content in [format!("[kubernetes]\n{address}"), expected.clone()] {
             let mut machine = FakeHost::ready();
-            machine.file(repository_file(PackageManager::Dnf), content);
+            machine.file(list_path(PackageManager::Dnf), content);
             let kept = for_mirror(&machine, PackageManager::Dnf, "v1.37").unwrap();
             assert_eq!(kept.as_deref(), Some(expected.as_bytes()));
         }
     }
 
     #[test]
-    fn a_private_repository_file_stays_private() {
-        let path = Path::new(repository_file(PackageManager::Dnf));
+    fn a_repository_file_with_a_password_becomes_private() {
+        let path = Path::new(list_path(PackageManager::Dnf));
         let mut machine = FakeHost::ready();
         machine.programs.insert("dnf");
         machine
             .file("/etc/os-release", "ID=fedora\n")
-            .file(repository_file(PackageManager::Dnf), "")
+            .file(list_path(PackageManager::Dnf), "")
             .says("RpmPackages([])", output(true, "kubernetes-cni\t1.8.0\n"));
         let (steps, _) = Testbed::new(machine).run(async |context| {
             let content = b"[kubernetes]\nbaseurl=https://user:password@mirror.invalid/v1.37/rpm/\n";
-            context.host.write_file(&host::files::FileSpec::new(path, 0o600, content))?;
+            context.host.write_file(&host::files::FileSpec::new(path, 0o644, content))?;
             let packages =
                 Packages::open(context, &Repository { address: None, ..repository("v1.37") }).await?;
             packages.programs(context.host, &Facts::observe(context.host, false)?)
@@ -427,6 +397,25 @@ mod tests {
         assert!(
             matches!(&steps.unwrap()[0], Step::Write { path: written, mode: 0o600, .. } if written == path)
         );
+    }
+
+    #[test]
+    fn a_password_moves_out_of_the_list_of_apt() {
+        let place = "http://ann:hunter2@mirror.invalid/v1.37/deb/";
+        let mut machine = FakeHost::ready();
+        machine.programs.insert("apt-get");
+        machine
+            .file("/etc/os-release", "ID=debian\n")
+            .file("/root/key", "-----BEGIN")
+            .file(APT_LIST, format!("deb [signed-by=/key] {place} /\n"))
+            .says("AptSources", output(true, place));
+        let address = RepositoryAddress::parse("http://ann:hunter2@mirror.invalid", None).ok();
+        let repository = Repository { address, key: Some("/root/key".into()), ..repository("v1.37") };
+        let (files, _) =
+            Testbed::new(machine).run(async |context| Packages::open(context, &repository).await);
+        let list = files.unwrap().files.pop().unwrap();
+        assert_eq!(list.path, APT_LIST);
+        assert!(list.content.ends_with(b"] http://mirror.invalid/v1.37/deb/ /\n"));
     }
 
     /// Over plain HTTP, an attacker on the network path could replace the key as well as the packages.
@@ -437,13 +426,16 @@ mod tests {
                 let mut machine = FakeHost::ready();
                 machine.programs.insert(program);
                 machine.file("/etc/os-release", format!("ID={id}\n")).file("/root/key", "-----BEGIN");
-                let repository =
-                    Repository { address: Some("http://mirror.invalid".into()), key, ..repository("v1.37") };
+                let repository = Repository {
+                    address: RepositoryAddress::parse("http://mirror.invalid", None).ok(),
+                    key,
+                    ..repository("v1.37")
+                };
                 let testbed = Testbed::new(machine);
                 testbed.run(async |context| Packages::open(context, &repository).await.map(|it| it.files)).0
             };
             assert!(matches!(opened(None), Err(PrepareError::Key(_))), "{id}");
-            assert_eq!(opened(Some("/root/key".into())).unwrap()[0].1, b"-----BEGIN", "{id}");
+            assert_eq!(opened(Some("/root/key".into())).unwrap()[0].content, b"-----BEGIN", "{id}");
         }
     }
 

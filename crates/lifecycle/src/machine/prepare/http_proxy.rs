@@ -10,10 +10,8 @@ use std::path::Path;
 use cluster::api::endpoint::parse_host_port;
 use cluster::api::http_proxy::{HttpProxy, HttpProxySetting};
 use cluster::api::ip::is_global_unicast;
-use cluster::artifacts::environment::is_proxy_variable;
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
-use cluster::artifacts::static_pod::Component;
 use host::action::Action;
 use host::{HostError, Observe, Secret};
 use kubeadm::Context;
@@ -23,14 +21,13 @@ use kubeadm::actions::node::known_runtime;
 use kubeadm::context::event::Notice;
 use kubeadm::context::http_proxy::{STORED, names_proxy, of_process, require_working, stored};
 use kubeadm::observed::kubelet_settings::KubeletSettings;
-use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::service::Service;
 use kubeadm::situation::{Operation, Permit};
 use serde::{Deserialize, Serialize};
 
 use super::earlier::Earlier;
 use super::facts::{CONTAINERD, Facts};
-use super::step::{Content, Step};
+use super::step::Step;
 use super::{Preparation, plan, runtime};
 
 /// The drop-in that lets containerd read the stored proxy.
@@ -175,8 +172,7 @@ pub async fn set(
 ) -> Result<(Preparation<()>, Vec<String>), PrepareError> {
     let _permit = (!dry_run).then(|| Permit::on_host(context, Operation::NodePrepare)).transpose()?;
     let plan = ProxyPlan::observe(context, setting)?;
-    let of_api_server = if plan.steps.is_empty() { None } else { warning_of_api_server(context.host)? };
-    let warnings = [plan.check(context.host)?, plan.warning(), of_api_server].into_iter().flatten().collect();
+    let warnings = [plan.check(context.host)?, plan.warning()].into_iter().flatten().collect();
     if dry_run {
         for step in &plan.steps {
             context.tell(Notice::Would(format!("Would {}", step.sentence())).into());
@@ -186,16 +182,6 @@ pub async fn set(
     plan.perform(context, &mut Earlier::load(context.host, context.state_directory)?.unwrap_or_default())
         .await?;
     Ok((if plan.steps.is_empty() { Preparation::NothingToDo } else { Preparation::Done(()) }, warnings))
-}
-
-/// The warning that this node's API server has proxy variables, which kubeadm copies from a shell. Nodes that join will lack them.
-fn warning_of_api_server(host: &dyn Observe) -> Result<Option<String>, HostError> {
-    let manifest = Manifest::read(host, Component::KubeApiServer)?;
-    let variables = manifest.iter().flat_map(|it| it.container()["env"].as_array()).flatten();
-    let is_proxy = |name: &str| is_proxy_variable(name) && !name.eq_ignore_ascii_case("NO_PROXY");
-    let message = "this node's API server has proxy variables of its own, which stay as they are. Unless extraEnvs of the cluster's \
-         configuration has them, new control-plane nodes get none. If the API server needs them, as for OIDC, set them there, with NO_PROXY";
-    Ok(variables.filter_map(|it| it["name"].as_str()).any(is_proxy).then(|| message.into()))
 }
 
 /// The warning that this run has a proxy that the host's containerd will lack. Call it only if no proxy is stored.
@@ -253,13 +239,10 @@ fn file_steps(
 ) -> Result<Vec<Step>, HostError> {
     let mut steps = Vec::new();
     for (path, mode, content) in files {
-        let content = content.map(String::into_bytes);
-        if host.read(Path::new(path))? != content {
-            steps.push(match content {
-                Some(content) => Step::Write { path: path.into(), mode, content: Content::Made(content) },
-                None => Step::Remove(path.into()),
-            });
-        }
+        steps.extend(match content {
+            Some(content) => Step::write_if_needed(host, Path::new(path), mode, content.as_bytes())?,
+            None => host.read(Path::new(path))?.map(|_| Step::Remove(path.into())),
+        });
     }
     Ok(steps)
 }

@@ -110,7 +110,7 @@ mod tests {
     use kubeadm::testbed::fake_host::FakeHost;
 
     use super::*;
-    use crate::machine::prepare::{Repository, Source};
+    use crate::machine::prepare::{Repository, RepositoryAddress, Source};
 
     /// A Debian machine with containerd.
     fn debian() -> FakeHost {
@@ -130,7 +130,7 @@ mod tests {
     fn planned(machine: FakeHost, notes: &str) -> Vec<Step> {
         let (steps, _) = Testbed::new(machine).run(async |context| {
             let repository = Repository {
-                address: Some("file:///srv".into()),
+                address: Some(RepositoryAddress { url: "file:///srv".into(), login: None }),
                 version: "v1.37".into(),
                 key: None,
                 has_crictl: false,

@@ -18,8 +18,9 @@ use kubeadm::config::user_file;
 use kubeadm::context::event::{Warning, WarningPrefix};
 use yaml::Value;
 
+use super::earlier::Earlier;
 use super::elsewhere::Elsewhere;
-use super::step::{Content, Step};
+use super::step::Step;
 use fields::FieldReader;
 
 /// The name of containerd's file in the directory of each registry.
@@ -48,15 +49,27 @@ pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, Prep
     writing(context, hosts.iter().map(|(name, text)| (Path::new(name).join(HOSTS), text.expose().as_bytes())))
 }
 
-/// The steps that write these files, by their paths in containerd's directory, unless they are there.
+/// The steps that write these files, by their paths in containerd's directory, unless they are there. They also remove what an
+/// earlier run has written for other registries, whose mirrors would still get pulls and passwords.
 pub(super) fn writing<'a>(
     context: Context<'_>,
     files: impl Iterator<Item = (PathBuf, &'a [u8])>,
 ) -> Result<Vec<Step>, PrepareError> {
-    let (directory, mut steps) = (directory(context)?, Vec::new());
+    let (host, directory) = (context.host, directory(context)?);
+    let (mut steps, mut wanted) = (Vec::new(), BTreeSet::new());
     for (path, content) in files.map(|(path, content)| (directory.join(path), content)) {
-        if context.host.read(&path)?.as_deref() != Some(content) {
-            steps.push(Step::Write { path, mode: 0o600, content: Content::Made(content.into()) });
+        steps.extend(Step::write_if_needed(host, &path, 0o600, content)?);
+        wanted.insert(path);
+    }
+    let earlier = Earlier::load(host, context.state_directory)?.unwrap_or_default();
+    for registry in host.list(&directory)?.unwrap_or_default().into_iter().map(|name| directory.join(name)) {
+        let hosts = registry.join(HOSTS);
+        if earlier.has_written(&hosts) && !wanted.contains(&hosts) {
+            let paths = host.list(&registry)?.unwrap_or_default().into_iter().map(|name| registry.join(name));
+            let mut own: Vec<PathBuf> = paths.filter(|path| earlier.has_written(path)).collect();
+            // The directory goes with the last file.
+            own.sort_by_key(|path| *path == hosts);
+            steps.extend(own.into_iter().map(Step::Remove));
         }
     }
     Ok(steps)

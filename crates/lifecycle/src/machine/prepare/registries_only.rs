@@ -17,17 +17,24 @@ use super::{effect, plan, registries, runtime};
 /// The texts for containerd's directory of registries, by their paths in it.
 pub type RegistryFiles = BTreeMap<PathBuf, String>;
 
-/// The files of this host that would change; `None` if its runtime is not containerd.
-pub fn changes(context: Context<'_>, files: &RegistryFiles) -> Result<Option<Vec<PathBuf>>, PrepareError> {
+/// The files of this host that would change, each with whether it stays; `None` if its runtime is not containerd.
+pub fn changes(
+    context: Context<'_>,
+    files: &RegistryFiles,
+) -> Result<Option<Vec<(PathBuf, bool)>>, PrepareError> {
     let facts = Facts::observe(context.host, false)?;
     if facts.other_runtime().is_some() {
         return Ok(None);
     }
     let awaits_restart =
         Earlier::load(context.host, context.state_directory)?.is_some_and(|it| it.awaits_restart());
-    let written =
-        steps(context, &facts, files)?.iter().filter_map(Step::file).map(PathBuf::from).collect::<Vec<_>>();
-    Ok(Some(if written.is_empty() && awaits_restart { vec![CONTAINERD.config.into()] } else { written }))
+    let change = |step: &Step| Some((step.file()?.to_owned(), !matches!(step, Step::Remove(_))));
+    let changed: Vec<_> = steps(context, &facts, files)?.iter().filter_map(change).collect();
+    Ok(Some(if changed.is_empty() && awaits_restart {
+        vec![(CONTAINERD.config.into(), true)]
+    } else {
+        changed
+    }))
 }
 
 /// Writes the files, and restarts containerd, which leaves Pods running.

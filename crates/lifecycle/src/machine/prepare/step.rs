@@ -7,10 +7,11 @@ use cluster::artifacts::layout::THIS_PROGRAM;
 use host::action::Action;
 use host::packages::{PackageAction, PackageManager};
 use host::service::ServiceAction;
-use host::{Diagnostic, Host, HostError, Observe};
+use host::{Diagnostic, FileKind, Host, HostError, Observe};
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::layout::Layout;
 use kubeadm::actions::bundled::{Bundled, write_file};
+use kubeadm::actions::host::replacement::is_private;
 use kubeadm::actions::node::containerd::{self, Needs};
 use kubeadm::actions::node::known_runtime::KnownRuntime;
 use kubeadm::{Context, Event};
@@ -18,6 +19,7 @@ use kubeadm::{Context, Event};
 use super::earlier::Earlier;
 use super::facts::CONTAINERD;
 use super::parameters::Parameter;
+use super::registries::HOSTS;
 
 #[derive(Clone, Debug)]
 pub(super) enum Step {
@@ -92,6 +94,18 @@ pub(super) fn running_binary(host: &dyn Observe) -> Result<Vec<u8>, HostError> {
 }
 
 impl Step {
+    /// The step that writes a file, unless the file has this content already, and is private if `mode` is.
+    pub(super) fn write_if_needed(
+        host: &dyn Observe,
+        path: &Path,
+        mode: u32,
+        content: &[u8],
+    ) -> Result<Option<Self>, HostError> {
+        let is_open = host.info(path)?.is_some_and(|it| it.kind == FileKind::File && !is_private(it.mode));
+        let is_needed = host.read(path)?.as_deref() != Some(content) || (is_open && is_private(mode));
+        Ok(is_needed.then(|| Self::Write { path: path.into(), mode, content: Content::Made(content.into()) }))
+    }
+
     pub(super) fn concerns_runtime(&self) -> bool {
         let Self::Write { path, .. } = self else { return matches!(self, Self::ConfigureRuntime(_)) };
         Layout::is_of_runtime(&path.to_string_lossy())
@@ -135,7 +149,13 @@ impl Step {
         let host = context.host;
         match self {
             Self::Write { path, mode, content } => content.write(host, path, *mode)?,
-            Self::Remove(path) => _ = host.remove_file(path)?,
+            Self::Remove(path) => {
+                host.remove_file(path)?;
+                // containerd ignores the settings for all registries if a registry has a directory, even an empty one.
+                if let Some(directory) = path.parent().filter(|_| path.ends_with(HOSTS)) {
+                    host.remove_if_empty(directory)?;
+                }
+            }
             Self::Install { manager, names } => earlier.install(context, *manager, names)?,
             Self::Hold { manager, names } => {
                 host.act(Action::Packages(*manager, PackageAction::Hold(names)))?;

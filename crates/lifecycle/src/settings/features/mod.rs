@@ -75,7 +75,9 @@ pub struct FoundFeatures {
 pub fn compare_features(context: Context<'_>, wanted: &Features) -> Result<FeatureChanges, NodeError> {
     let registries =
         wanted.registries.as_ref().map(|files| registries_only::changes(context, files)).transpose()?;
-    let altered = |path: &std::path::PathBuf| file_change(path.display(), context.host.exists(path), true);
+    let altered = |(path, stays): &(std::path::PathBuf, bool)| {
+        file_change(path.display(), context.host.exists(path), *stays)
+    };
     let proxy = wanted.http_proxy.as_ref().map(|setting| ProxyPlan::observe(context, setting)).transpose()?;
     let proxy_files = proxy.iter().flat_map(ProxyPlan::changed_files);
     Ok(FeatureChanges {

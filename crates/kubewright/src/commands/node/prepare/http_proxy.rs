@@ -1,15 +1,12 @@
 //! The flags of `node prepare` for an HTTP proxy.
 
-use std::path::Path;
-
 use cluster::api::http_proxy::{HttpProxy, HttpProxySetting};
-use host::Secret;
 use kubeadm::context::http_proxy::{require_working, stored};
 use kubeadm::{Environment, Event};
 use lifecycle::machine::prepare::{Preparation, http_proxy, is_in_use};
 use serde_json::json;
 
-use super::{NOTHING_CHANGED, usage};
+use super::{NOTHING_CHANGED, read_secret, usage};
 use crate::cli::names;
 use crate::commands::{Command, Failure, wait};
 
@@ -28,21 +25,7 @@ pub(super) fn setting(command: &Command<'_>) -> Result<Option<HttpProxySetting>,
         };
         return flags.typed().find(|name| DETAILS.contains(name)).map_or(Ok(None), |name| Err(refusal(name)));
     }
-    let read = |path: &str| {
-        let content = command
-            .context
-            .host
-            .read_small_text(Path::new(path))
-            .map_err(|e| Failure::of(&e))?
-            .map(Secret::new);
-        let content = content
-            .ok_or_else(|| usage(&format!("{path} does not exist"), "name a file that has the password"))?;
-        Ok::<_, Failure>(Secret::new(String::from_utf8_lossy(content.expose()).into_owned()))
-    };
-    let password = Some(flags.string(names::HTTP_PROXY_PASSWORD_FILE))
-        .filter(|path| !path.is_empty())
-        .map(read)
-        .transpose()?;
+    let password = read_secret(command, names::HTTP_PROXY_PASSWORD_FILE)?;
     let password = password.as_ref().map(|text| text.expose().as_str());
     let setting =
         HttpProxySetting::parse(flags.string(names::HTTP_PROXY), password, &flags.list(names::NO_PROXY))

@@ -4,6 +4,7 @@ use kubeadm::testbed::fake_host::FakeHost;
 
 use super::apt::{CREDENTIALS, SETTINGS};
 use super::*;
+use crate::machine::prepare::step::Content;
 
 const URL: &str = "http://ann:hunter2@proxy:3128";
 const RESTART: &str = "start containerd";
@@ -29,8 +30,9 @@ fn sentences(plan: &ProxyPlan) -> Vec<String> {
 /// Gives the host the files of a plan.
 fn write_files(host: &mut FakeHost, plan: &ProxyPlan) {
     for step in &plan.steps {
-        if let Step::Write { path, content: Content::Made(content), .. } = step {
-            host.file(&path.to_string_lossy(), content);
+        if let Step::Write { path, mode, content: Content::Made(content) } = step {
+            let path = path.to_string_lossy();
+            host.file(&path, content).owned(&path, 0, 0, *mode);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use cluster::api::login::Login;
 use host::diagnostic::Fault;
 use kubeadm::config::user_file;
 use yaml::{Entry, Node, Span, Value};
@@ -88,15 +89,15 @@ impl FieldReader<'_> {
         items.iter().enumerate().map(|(number, item)| (format!("{field}.{name}[{number}]"), item)).collect()
     }
 
-    /// The fields `username` and `password` of a mapping, joined by a colon.
-    pub fn login_of(&mut self, node: &Node, field: &str) -> Option<String> {
+    /// The fields `username` and `password` of a mapping.
+    pub fn login_of(&mut self, node: &Node, field: &str) -> Option<Login> {
         let has = |name| node.get(name).is_some_and(|it| it.value != Value::Null);
         if has("username") != has("password") {
             self.refuse(node.span, format!("{field} has a username or a password, but not both"));
         }
         let (username, password) =
             (self.text_of(node, field, "username"), self.text_of(node, field, "password"));
-        Some(format!("{}:{}", username?, password?))
+        Some(Login::new(&format!("{}:{}", username?, password?)))
     }
 
     /// Whether a key can be the name of a registry, and so of a directory. Refuses it otherwise.

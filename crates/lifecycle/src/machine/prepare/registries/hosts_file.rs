@@ -2,9 +2,7 @@
 
 use std::path::PathBuf;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use host::Secret;
+use cluster::api::login::Login;
 use toml_edit::{Array, DocumentMut, Item, Table, value};
 use yaml::Span;
 
@@ -14,6 +12,8 @@ pub(super) const DOCKER_HUB: &str = "docker.io";
 pub(super) const DOCKER_HUB_SERVER: &str = "registry-1.docker.io";
 /// These servers accept only tokens, which containerd requests without the credentials of a `hosts.toml`.
 const TOKEN_SERVERS: [&str; 3] = [DOCKER_HUB_SERVER, "ghcr.io", "quay.io"];
+/// This registry has no accounts, so a login for it is somebody else's, and is not sent.
+const PUBLIC_SERVER: &str = "registry.k8s.io";
 
 /// A registry, and the servers that containerd tries before the registry itself.
 pub(super) struct Registry {
@@ -31,14 +31,12 @@ pub(super) struct Server {
     /// Whether the URL includes the root of the API, so that containerd must not append `/v2`.
     pub has_api_root: bool,
     pub ca: Option<PathBuf>,
-    /// `USERNAME:PASSWORD`.
-    pub login: Option<Secret<String>>,
+    pub login: Option<Login>,
 }
 
-/// Returns the host and port of a URL.
+/// Returns the host and port of a URL that has no login.
 pub(super) fn host_of(url: &str) -> &str {
-    let authority = url.split('/').nth(2).unwrap_or_default();
-    authority.rsplit('@').next().unwrap_or_default()
+    url.split('/').nth(2).unwrap_or_default()
 }
 
 impl Registry {
@@ -60,10 +58,12 @@ impl Registry {
         self.servers.iter().filter(|server| server.login.is_some()).filter_map(|server| {
             let reason = match self.url_of(server).as_deref().map(host_of) {
                 None => "they would be sent to every registry".to_owned(),
+                Some(PUBLIC_SERVER) => "this registry has no accounts".to_owned(),
                 Some(host) if TOKEN_SERVERS.contains(&host) => format!("{host} accepts only tokens"),
                 Some(_) => return None,
             };
-            let help = "use imagePullSecrets or a kubelet credential provider";
+            let help = "use imagePullSecrets or a kubelet credential provider, or give a mirror its own: \
+                 {url: ADDRESS, username: NAME, password: PASSWORD}";
             Some(format!("{}: the credentials have no effect, because {reason}; {help}", self.name))
         })
     }
@@ -85,9 +85,9 @@ impl Registry {
             host.insert("capabilities", value(Array::from_iter(["pull", "resolve"])));
             host.extend(server.has_api_root.then(|| ("override_path", value(true))));
             host.extend(ca.map(|ca| ("ca", ca)));
-            if let Some(login) = &server.login {
+            if let Some(login) = server.login.as_ref().filter(|_| host_of(&url) != PUBLIC_SERVER) {
                 let mut header = Table::new();
-                header.insert("authorization", value(format!("Basic {}", STANDARD.encode(login.expose()))));
+                header.insert("authorization", value(login.authorization()));
                 host.insert("header", Item::Table(header));
             }
             hosts.insert(&url, Item::Table(host));

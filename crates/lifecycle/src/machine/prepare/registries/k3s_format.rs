@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use host::Secret;
+use cluster::api::login::Login;
 use yaml::{Entry, Node, Span, Value};
 
 use super::fields::FieldReader;
@@ -18,7 +18,7 @@ const SECTIONS: [&str; 2] = ["mirrors", "configs"];
 struct Access {
     span: Span,
     ca: Option<PathBuf>,
-    login: Option<String>,
+    login: Option<Login>,
 }
 
 pub(super) fn is_used_by(root: &Node) -> bool {
@@ -36,7 +36,7 @@ pub(super) fn read(reader: &mut FieldReader<'_>, root: &Node) -> Vec<Registry> {
         configs.into_iter().map(|(name, entry)| (name, access(reader, entry))).collect();
     let server = |name: &str| match configs.get(registry_name(name)) {
         Some(Access { ca, login, .. }) => {
-            Server { ca: ca.clone(), login: login.clone().map(Secret::new), ..Server::default() }
+            Server { ca: ca.clone(), login: login.clone(), ..Server::default() }
         }
         None => Server::default(),
     };
@@ -55,7 +55,9 @@ pub(super) fn read(reader: &mut FieldReader<'_>, root: &Node) -> Vec<Registry> {
                 );
                 continue;
             };
-            servers.push(Server { has_api_root, url: Some(url.clone()), ..server(host_of(&url)) });
+            let (url, of_url) = Login::split(&url);
+            let Server { ca, login, .. } = server(host_of(&url));
+            servers.push(Server { url: Some(url), has_api_root, ca, login: login.or(of_url) });
         }
         registries.insert(name, Registry { name: name.into(), span: *key_span, servers });
     }
@@ -136,7 +138,7 @@ fn access(reader: &mut FieldReader<'_>, Entry { key, key_span, value }: &Entry) 
     access
 }
 
-fn encoded_login(reader: &mut FieldReader<'_>, auth: &Node, field: &str) -> Option<String> {
+fn encoded_login(reader: &mut FieldReader<'_>, auth: &Node, field: &str) -> Option<Login> {
     let encoded = reader.text_of(auth, field, "auth").filter(|text| !text.is_empty())?;
     let login = STANDARD
         .decode(encoded)
@@ -146,7 +148,7 @@ fn encoded_login(reader: &mut FieldReader<'_>, auth: &Node, field: &str) -> Opti
     if login.is_none() {
         reader.refuse(auth.get("auth")?.span, format!("{field}.auth: expected USERNAME:PASSWORD in base64"));
     }
-    login
+    login.as_deref().map(Login::new)
 }
 
 fn is_set(node: &Node) -> bool {

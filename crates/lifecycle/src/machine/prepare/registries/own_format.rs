@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use host::Secret;
+use cluster::api::login::Login;
 use yaml::{Entry, Node, Value};
 
 use super::fields::FieldReader;
@@ -23,54 +23,32 @@ fn registry(reader: &mut FieldReader<'_>, Entry { key: name, key_span, value }: 
     }
     reader.allow_only(value, name, &["mirrors", "ca", "username", "password"]);
     let ca = reader.text_of(value, name, "ca").map(PathBuf::from);
-    let shared_login = reader.login_of(value, name);
+    let own_login = reader.login_of(value, name);
     let mut registry = Registry { name: name.clone(), span: *key_span, servers: Vec::new() };
-    let (own_url, mut other_receivers) = (registry.own_url().unwrap_or_default(), Vec::new());
+    let own_url = registry.own_url().unwrap_or_default();
     for (field, item) in reader.items_of(value, name, "mirrors") {
         let Some((url, mut login)) = mirror(reader, item, &field) else { continue };
-        let host = host_of(url);
-        if registry.servers.iter().any(|earlier| earlier.url.as_deref() == Some(url)) {
+        if registry.servers.iter().any(|earlier| earlier.url.as_ref() == Some(&url)) {
             reader.warn(
                 item.span,
                 format!("{field}: this mirror stands twice, and only its last credentials count"),
             );
         }
-        if login.is_none() && shared_login.is_some() {
-            if url.starts_with(ENCRYPTED) {
-                login.clone_from(&shared_login);
-                other_receivers.extend((host != host_of(&own_url)).then_some(url));
-            } else {
-                let message = format!(
-                    "{url} gets no credentials for {name}, because the connection is not encrypted; if it needs them, give \
-                     it its own: {{url: {url}, username: NAME, password: PASSWORD}}"
-                );
-                reader.warn(item.span, message);
-            }
+        if login.is_none() && url.starts_with(ENCRYPTED) && host_of(&url) == host_of(&own_url) {
+            login.clone_from(&own_login);
         }
         let has_api_root = url.split('/').skip(3).any(|part| part == "v2");
-        let (url, login) = (Some(url.to_owned()), login.map(Secret::new));
-        registry.servers.push(Server { url, has_api_root, ca: ca.clone(), login });
+        registry.servers.push(Server { url: Some(url), has_api_root, ca: ca.clone(), login });
     }
-    if !other_receivers.is_empty() {
-        let message = format!(
-            "the password for {name} is sent to {}; if it is not meant for them, remove it, and give mirrors that need one their \
-             own: {{url: ADDRESS, username: NAME, password: PASSWORD}}",
-            other_receivers.join(", ")
-        );
-        reader.warn(*key_span, message);
-    }
-    if registry.servers.is_empty() {
-        registry.servers.push(Server { ca, login: shared_login.map(Secret::new), ..Server::default() });
+    let is_listed = registry.servers.iter().any(|server| server.url.as_ref() == Some(&own_url));
+    if registry.servers.is_empty() || (own_login.is_some() && !is_listed) {
+        registry.servers.push(Server { ca, login: own_login, ..Server::default() });
     }
     Some(registry)
 }
 
 /// Returns the URL of a mirror, and its own credentials, which are sent even over plain HTTP.
-fn mirror<'n>(
-    reader: &mut FieldReader<'_>,
-    item: &'n Node,
-    field: &str,
-) -> Option<(&'n str, Option<String>)> {
+fn mirror(reader: &mut FieldReader<'_>, item: &Node, field: &str) -> Option<(String, Option<Login>)> {
     let (url, login) = match item.value {
         Value::Mapping(_) => {
             reader.allow_only(item, field, &["url", "username", "password"]);
@@ -83,5 +61,6 @@ fn mirror<'n>(
         reader
             .refuse(item.span, format!("{field}: a mirror needs a URL that begins with https:// or http://"));
     }
-    Some((url?, login))
+    let (url, of_url) = Login::split(url?);
+    Some((url, login.or(of_url)))
 }

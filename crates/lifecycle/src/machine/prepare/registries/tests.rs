@@ -2,6 +2,7 @@ use kubeadm::testbed::Testbed;
 use kubeadm::testbed::fake_host::FakeHost;
 
 use super::*;
+use crate::machine::prepare::step::Content;
 
 type Written = Vec<(PathBuf, u32, String)>;
 
@@ -30,7 +31,7 @@ fn files(steps: Vec<Step>) -> Written {
 
 #[test]
 fn each_registry_gets_a_file_that_only_root_reads() {
-    let text = "registry.k8s.io:\n  mirrors: ['https://mirror.example/v2/k8s']\n  username: me\n  password: secret\n";
+    let text = "registry.k8s.io:\n  mirrors: [{url: 'https://mirror.example/v2/k8s', username: me, password: secret}]\n";
     let expected = "server = \"https://registry.k8s.io\"\n\n[host.\"https://mirror.example/v2/k8s\"]\n\
                     capabilities = [\"pull\", \"resolve\"]\noverride_path = true\n\n\
                     [host.\"https://mirror.example/v2/k8s\".header]\nauthorization = \"Basic bWU6c2VjcmV0\"\n";
@@ -39,42 +40,65 @@ fn each_registry_gets_a_file_that_only_root_reads() {
 }
 
 #[test]
-fn a_password_is_not_sent_unencrypted_unless_somebody_wants_that() {
-    let text = "a.example:\n  mirrors: ['https://b.example', 'http://c.example', {url: 'http://d.example', username: d, \
-                password: e}]\n  username: me\n  password: secret\n";
-    let (written, warnings) = on_machine(text, "");
-    let hosts = &written.unwrap()[0].2;
-    let header = |address: &str| {
-        let (_, host) = hosts.split_once(&format!("[host.\"{address}\".header]\n"))?;
-        host.lines().next()
-    };
-    assert_eq!(header("https://b.example"), Some("authorization = \"Basic bWU6c2VjcmV0\""));
-    assert_eq!(header("http://c.example"), None);
-    assert_eq!(header("http://d.example"), Some("authorization = \"Basic ZDpl\""));
-    assert_eq!(warnings.len(), 2);
-    assert!(warnings[0].contains("http://c.example gets no credentials for a.example"), "{warnings:?}");
+fn a_file_that_others_can_read_becomes_private() {
+    let (text, path) = ("a: {username: me, password: secret}", "/etc/containerd/certs.d/a/hosts.toml");
+    let mut host = FakeHost::ready();
+    host.file("/registries.yaml", text).file(path, &parsed(text).0["a"]).owned(path, 0, 0, 0o644);
+    let (mode, _) = Testbed::new(host).run(async |context| {
+        for step in steps(context, Path::new("/registries.yaml")).unwrap() {
+            step.perform(context, &mut Earlier::default()).unwrap();
+        }
+        context.host.info(Path::new(path)).unwrap().unwrap().mode
+    });
+    assert_eq!(mode, 0o600);
 }
 
 #[test]
-fn other_servers_that_get_the_password_of_a_registry_are_named() {
-    let check = |mirrors: &str, expected: Option<&str>| {
-        let text = format!("docker.io:\n  mirrors: [{mirrors}]\n  username: me\n  password: secret\n");
-        let (written, warnings) = on_machine(&text, "");
-        assert!(written.is_ok());
-        let named = warnings.iter().find_map(|warning| {
-            let (_, named) = warning.split_once("the password for docker.io is sent to ")?;
-            named.split(';').next()
-        });
-        assert_eq!(named, expected, "{warnings:?}");
+fn a_registry_that_is_deleted_from_the_file_leaves_the_host() {
+    let mut host = FakeHost::ready();
+    host.file("/first", "a: {}\nb: {}")
+        .file("/second", "b: {}")
+        .file("/etc/containerd/certs.d/own/hosts.toml", "");
+    let (left, _) = Testbed::new(host).run(async |context| {
+        let mut earlier = Earlier::default();
+        for file in ["/first", "/second"] {
+            let steps = steps(context, Path::new(file)).unwrap();
+            earlier.note(context.host, context.state_directory, &steps).unwrap();
+            steps.iter().for_each(|step| step.perform(context, &mut earlier).unwrap());
+        }
+        ["a", "b", "own"].map(|name| context.host.exists(&Path::new("/etc/containerd/certs.d").join(name)))
+    });
+    assert_eq!(left, [false, true, true]);
+}
+
+/// The servers in the only `hosts.toml` of a file, in their order, each with the login that it gets.
+fn logins(text: &str) -> Vec<String> {
+    let document: toml_edit::DocumentMut = parsed(text).0.pop_first().unwrap().1.parse().unwrap();
+    let describe = |(url, host): (&str, &toml_edit::Item)| match host.get("header") {
+        Some(header) => format!("{url} {}", header["authorization"].as_str().unwrap()),
+        None => url.to_owned(),
     };
-    check(
-        "'https://a.example/v2/hub', 'https://b.example:5000'",
-        Some("https://a.example/v2/hub, https://b.example:5000"),
+    document["host"].as_table().unwrap().iter().map(describe).collect()
+}
+
+#[test]
+fn the_login_of_a_registry_goes_to_that_registry_and_not_to_its_mirrors() {
+    let of = |name: &str, mirrors: &str| {
+        logins(&format!("{name}: {{mirrors: [{mirrors}], username: a, password: b}}"))
+    };
+    assert_eq!(
+        of("a", "'https://b', 'http://a', {url: 'http://d', username: d, password: e}"),
+        ["https://b", "http://a", "http://d Basic ZDpl", "https://a Basic YTpi"]
     );
-    check("'https://registry-1.docker.io', 'https://a.example'", Some("https://a.example"));
-    // There is no warning for the registry itself, or for mirrors with their own credentials.
-    check("", None);
-    check("'https://registry-1.docker.io/', {url: 'https://a.example', username: a, password: b}", None);
+    assert_eq!(of("a", "'https://a', 'https://b'"), ["https://a Basic YTpi", "https://b"]);
+    assert_eq!(of("_default", "'https://b'"), ["https://b"]);
+    assert_eq!(of("registry.k8s.io", "'https://b'"), ["https://b", "https://registry.k8s.io"]);
+}
+
+#[test]
+fn a_login_in_the_url_of_a_mirror_is_that_mirrors_own() {
+    assert_eq!(logins("a: {mirrors: ['https://d:e@b']}"), ["https://b Basic ZDpl"]);
+    assert_eq!(logins("mirrors: {a: {endpoint: ['d:e@b']}}"), ["https://b Basic ZDpl"]);
 }
 
 #[test]
@@ -137,6 +161,10 @@ fn settings_without_effect_get_a_warning() {
         ("a: {mirrors: ['https://b']}\na: {}", "r:2:1: a: field written before at line 1"),
         ("a: {}\n---\nb: {}", "r:3:1: only the first document"),
         ("docker.io: {username: a, password: b}", "r:1:1: docker.io: the credentials have no effect"),
+        (
+            "registry.k8s.io: {username: a, password: b}",
+            "r:1:1: registry.k8s.io: the credentials have no effect",
+        ),
         ("_default: {username: a, password: b}", "r:1:1: _default: the credentials have no effect"),
         (
             "configs: {a: {tls: {insecure_skip_verify: true}}}",
