@@ -2,6 +2,7 @@
 //!
 //! A copy is recognized by its content, because kubeadm's upgrades renew only the original, and users edit their copies. A copy gets
 //! new credentials only if it is exact, or if it holds valid credentials of the same administrator. So its owner gains no permissions.
+//! The copy of a locked or expired account gets none.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -12,6 +13,7 @@ use host::{Diagnostic, HostError, Observe, PinnedFile, Secret, ShellWord};
 use jiff::SignedDuration;
 use pki::{Certificate, PrivateKey};
 
+use super::accounts;
 use super::through_api::MASTERS;
 use crate::{Context, Environment, Event};
 
@@ -112,6 +114,10 @@ impl AdminCopies {
         let is_exact = copy.file.content.expose() == former.file.content.expose();
         let wanted = if is_exact { current.parsed.clone() } else { change.applied_to(context, copy)? };
         let mut has_credentials_of_original = wanted.users != copy.parsed.users;
+        if has_credentials_of_original && let Some(warning) = lockout_warning(context, path) {
+            outcome.left.push(warning);
+            return Some(());
+        }
         if wanted != copy.parsed {
             // Rendering loses comments.
             if copy.is_replaceable(context.host, path)
@@ -318,6 +324,16 @@ fn advice_for_other_user(source: &str) -> String {
         "in the entry of this cluster, take over server and certificate-authority-data from {source}; \
          if its user needs a new certificate, issue one: kubewright kubeconfig user"
     )
+}
+
+/// The warning about a kubeconfig in a home directory, if its owner's account is locked or has expired.
+pub fn lockout_warning(context: Context<'_>, path: &Path) -> Option<String> {
+    let host = context.host;
+    let reason = host.failed_reads().ignore_for_hint(|| {
+        let owner = host.canonical(path).and_then(|place| host.info(place.as_deref().unwrap_or(path)));
+        accounts::lockout(context, path.ancestors().nth(2)?, owner.ok().flatten().map_or(0, |info| info.uid))
+    })?;
+    Some(format!("{} gets no new credentials, because {reason}", path.display()))
 }
 
 /// Says how a user's kubeconfig gets the current CA, and credentials of it.

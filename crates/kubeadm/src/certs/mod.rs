@@ -3,6 +3,7 @@
 //! Only renewal through the certificates API needs a working API server. Corresponds to upstream's
 //! `cmd/kubeadm/app/cmd/certs.go` and `phases/certs/renewal`.
 
+mod accounts;
 mod addresses;
 mod attention;
 mod catalog;

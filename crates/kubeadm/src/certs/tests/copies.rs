@@ -177,3 +177,52 @@ fn nothing_is_written_outside_the_owner_s_own_directory() {
 fn a_copy_behind_a_link_in_the_same_directory_follows() {
     assert!(exact_copy_follows("/home/ann/.kube/prod", 0));
 }
+
+/// Renews `admin.conf` beside an exact copy of ann, whose entry in `/etc/shadow` ends in `shadow`. Returns whether the copy follows.
+fn account_follows(id: u32, shell: &str, shadow: &str, change: impl FnOnce(&mut Testbed)) -> bool {
+    let mut node = Testbed::new(machine());
+    node.called_as = CalledAs::Kubewright;
+    let admin = node.machine.read(Path::new(ADMIN)).unwrap().unwrap();
+    node.machine.file(COPY, admin).owned(COPY, id, id, 0o600);
+    node.machine
+        .file("/etc/passwd", format!("ann:x:{id}:{id}::/home/ann:{shell}\n"))
+        .file("/etc/shadow", format!("ann:{shadow}\n"));
+    change(&mut node);
+    let (renewed, host) = run(&node, Selection::One("admin.conf"));
+    renewed.unwrap();
+    let (follows, warnings) = (load(&host, COPY).users == load(&host, ADMIN).users, node.warnings());
+    assert_eq!(warnings.iter().any(|it| it.contains("gets no new credentials")), !follows, "{warnings:?}");
+    follows
+}
+
+#[test]
+fn locked_and_expired_accounts_get_no_credentials() {
+    for (shell, shadow) in [
+        ("/bin/sh", "!:19000:0:99999:7::1:"),
+        ("/bin/sh", "$y$hash:19000:0:99999:7::0:"),
+        ("/bin/sh", "$y$hash:100:0:90:7:30::"),
+        ("/bin/sh", "!$y$hash:19000:0:99999:7:::"),
+        ("/usr/sbin/nologin", "$y$hash:19000:0:99999:7:::"),
+    ] {
+        assert!(!account_follows(1000, shell, shadow, |_| ()), "{shell} {shadow}");
+        assert!(
+            !account_follows(1000, shell, shadow, |it| _ = it.machine.owned(COPY, 0, 0, 0o644)),
+            "{shadow}"
+        );
+    }
+    let unreadable = |it: &mut Testbed| _ = it.machine.unreadable("/etc/shadow", std::io::ErrorKind::Other);
+    assert!(!account_follows(1000, "/bin/sh", "*:19000::::::", unreadable));
+}
+
+#[test]
+fn accounts_that_work_without_a_password_get_their_credentials() {
+    for shadow in ["!:19000:0:99999:7:::", "!!:19000::::::", "!*:19000::::::", "*:0:0:90:7:30:99999:"] {
+        assert!(account_follows(1000, "/bin/sh", shadow, |_| ()), "{shadow}");
+    }
+    let locked = "!$y$hash:19000:0:99999:7:::";
+    assert!(account_follows(1000, "/bin/sh", locked, |it| _ =
+        it.machine.file("/home/ann/.ssh/authorized_keys", "key")));
+    assert!(account_follows(1000, "/bin/sh", locked, |it| it.environment.sudo_user = Some("ann".into())));
+    assert!(account_follows(0, "/bin/sh", locked, |_| ()), "root");
+    assert!(account_follows(998, "/bin/false", "!:19000::::::", |_| ()), "a service");
+}
