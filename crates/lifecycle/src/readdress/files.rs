@@ -11,7 +11,7 @@ use kubeadm::Context;
 use kubeadm::actions::node::settled_notes;
 use kubeadm::config::remembered::NODE_MEMORY;
 use kubeadm::notes::Note;
-use kubeadm::observed::node_files::{FileOwner, NodeLayout};
+use kubeadm::observed::node_files::{FileOwner, NodeFiles, NodeLayout, is_overriding_copy};
 use kubeadm::situation::names::FILE_VERSIONS;
 use sha2::{Digest, Sha256};
 
@@ -36,6 +36,10 @@ pub(super) fn own(context: Context<'_>, moves: &AddressMoves) -> Result<BTreeSet
     }
     // These are the cluster file's, which names each version by its content.
     files.retain(|path| !path.starts_with(FILE_VERSIONS));
+    // People keep their copies to look back, or to go back. But a copy that the kubelet runs has to move.
+    let copies =
+        NodeFiles::observe(context.host, &layout).personal_copies(files.iter().map(PathBuf::as_path))?;
+    files.retain(|path| !copies.contains(path) || is_overriding_copy(path));
     // An address of another length would damage an archive or a database.
     for path in files.clone() {
         if context.host.read(&path)?.is_some_and(|content| content.contains(&0)) {
@@ -132,6 +136,23 @@ mod tests {
 
     use super::super::Relocation;
     use super::*;
+
+    #[test]
+    fn personal_copies_are_only_named() {
+        let moves = [("10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap())].into_iter().collect();
+        let in_directory = |name| Path::new(KUBERNETES_DIR).join(name);
+        let used = ["manifests/vip.yaml", "manifests/vip.yaml.orig", "webhook.conf"].map(in_directory);
+        let copies = ["manifests.bak/vip.yaml", "webhook.conf.bak"].map(in_directory);
+        let mut machine = FakeHost::ready();
+        for path in used.iter().chain(&copies) {
+            machine.file(path.to_str().unwrap(), "server: 10.0.0.1");
+        }
+        Testbed::new(machine).run(async |context| {
+            let files = own(context, &moves).unwrap();
+            assert_eq!(of_others(context.host, &moves, &files), copies);
+            assert_eq!(files, used.into());
+        });
+    }
 
     #[test]
     fn a_repeated_swap_changes_only_the_files_of_the_node_once() {
