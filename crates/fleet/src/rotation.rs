@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use host::Diagnostic;
 use host::parallel::in_parallel;
-use lifecycle::rotation::Step;
+use lifecycle::rotation::{Replacement, Step};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -38,21 +38,25 @@ pub enum RotationOrder<'a> {
 /// Where the rotation has stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RotationEnd {
-    /// No rotation is in progress any more.
-    Ended,
+    /// No rotation is in progress any more. If this run has finished one, it has replaced these keys.
+    Ended(Option<Replacement>),
     /// All nodes are ready for `finish`.
     Ready,
     /// These worker nodes still have to be updated. They were not reached, or have failed.
     WorkersLeft(Vec<String>),
 }
 
-/// The part of `certs rotate-ca status` that decides which node leads.
+/// The part of `certs rotate-ca status` that decides which node leads, and says what the rotation replaces.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct RotationStatus {
     /// Empty if no rotation is in progress.
     #[serde(default)]
     control_planes: Vec<ControlPlanePhase>,
+    #[serde(default)]
+    aborted: bool,
+    #[serde(flatten)]
+    replacement: Replacement,
 }
 
 #[derive(Deserialize)]
@@ -90,6 +94,8 @@ pub struct Rotation<'a> {
     leader: &'a Connection,
     /// Whether a rotation is in progress whose keys have not reached all control-plane nodes.
     lacks_keys: bool,
+    /// What the rotation in progress replaces, unless it is aborted.
+    replacement: Option<Replacement>,
 }
 
 impl<'a> Rotation<'a> {
@@ -98,8 +104,10 @@ impl<'a> Rotation<'a> {
         only_own_nodes(fleet.file, hosts, "nothing is changed")?;
         let first = member(fleet.file, hosts).and_then(|host| fleet.connections.get(&host.name));
         let no_cluster = || FleetError::unfit("the file", "none of its hosts is a control-plane node", None);
-        let mut rotation = Self { fleet, leader: first.ok_or_else(no_cluster)?, lacks_keys: false };
-        let RotationStatus { control_planes } = rotation.observe()?;
+        let mut rotation =
+            Self { fleet, leader: first.ok_or_else(no_cluster)?, lacks_keys: false, replacement: None };
+        let RotationStatus { control_planes, aborted, replacement } = rotation.observe()?;
+        rotation.replacement = Some(replacement).filter(|it| !aborted && !it.roots.is_empty());
         let mut with_keys = control_planes.iter().filter(|node| node.phase.is_some());
         if let Some(leader) = with_keys.find_map(|node| fleet.connections.get(&node.name)) {
             rotation.leader = leader;
@@ -149,7 +157,8 @@ impl<'a> Rotation<'a> {
         let mut failed_workers = BTreeSet::new();
         for _ in 0..MOST_ROUNDS {
             let Some(Next { step, nodes }) = Next::of(&self.leader.name, &report)? else {
-                return Ok(RotationEnd::Ended);
+                let is_aborted = matches!(order, RotationOrder::Abort);
+                return Ok(RotationEnd::Ended(self.replacement.clone().filter(|_| !is_aborted)));
             };
             let named = |role| -> Vec<&Connection> {
                 let is_named =

@@ -11,17 +11,19 @@ use crate::extensions::authority_key_id;
 use crate::issue::{Draft, IssueError, check_signer};
 use crate::key::PrivateKey;
 use crate::oid;
+use crate::public_key::PublicKey;
 use crate::serial::SerialNumber;
 use crate::tbs::TbsCertificate;
 use crate::validity::Validity;
 
-/// Signs a copy of `original` with the CA `ca`. Subject, key, validity and extensions stay.
+/// Signs a copy of `original` for `key` with the CA `ca`. Subject, validity and extensions stay, except the IDs of replaced keys.
 pub fn reissue(
     original: &Certificate,
+    key: &PublicKey,
     ca: &Certificate,
     ca_key: &PrivateKey,
 ) -> Result<Certificate, IssueError> {
-    copy(original, original.validity(), ca, ca_key)
+    copy(original, key, original.validity(), ca, ca_key)
 }
 
 /// Signs the name and the key of the CA `new` with the CA `old`. The bridge expires with the CA that expires first.
@@ -34,11 +36,12 @@ pub fn issue_bridge(
         return Err(IssueError::NoSubordinates { issuer: old.subject().to_string() });
     }
     let validity = Validity { not_after: new.not_after().min(old.not_after()), ..new.validity() };
-    copy(new, validity, old, old_key)
+    copy(new, new.public_key(), validity, old, old_key)
 }
 
 fn copy(
     original: &Certificate,
+    key: &PublicKey,
     validity: Validity,
     ca: &Certificate,
     ca_key: &PrivateKey,
@@ -46,8 +49,9 @@ fn copy(
     check_signer(ca, ca_key)?;
     let mut extensions = TbsCertificate::from_der(original.tbs_der())?.extensions.unwrap_or_default();
     extensions.retain(|extension| extension.id != oid::AUTHORITY_KEY_ID);
+    extensions.retain(|extension| extension.id != oid::SUBJECT_KEY_ID || key == original.public_key());
     extensions.extend(authority_key_id(ca.subject_key_id())?);
-    let (subject, key) = (original.subject(), original.public_key());
+    let subject = original.subject();
     Draft { serial: SerialNumber::random()?, issuer: ca.subject(), subject, validity, key, extensions }
         .sign(ca_key)
 }
@@ -102,14 +106,16 @@ mod tests {
     }
 
     #[test]
-    fn only_the_issuer_changes() {
+    fn only_the_issuer_and_the_key_change() {
         let ((old, old_key), (new, new_key)) = (ca("old", 10), ca("new", 100));
         let original = server(&old, &old_key);
-        let copy = reissue(&original, &new, &new_key).unwrap();
+        let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap();
+        let copy = reissue(&original, key.public_key(), &new, &new_key).unwrap();
         assert!(copy.is_signed_by(&new) && !copy.is_signed_by(&old));
         assert_eq!(copy.authority_key_id(), new.subject_key_id());
         assert_eq!((copy.identity(), copy.validity()), (original.identity(), original.validity()));
-        assert_eq!(copy.public_key(), original.public_key());
+        assert!(copy.matches_key(&key));
+        assert!(reissue(&old, key.public_key(), &new, &new_key).unwrap().subject_key_id().is_empty());
         assert_eq!(copy.extended_usages(), original.extended_usages());
     }
 

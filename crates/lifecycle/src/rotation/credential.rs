@@ -1,21 +1,26 @@
-//! A PEM file or kubeconfig with a server or client certificate. A rotation changes the certificate's issuer and the
-//! CAs that a kubeconfig trusts. The private key is kept, so that each change is a single rename.
+//! A PEM file or kubeconfig with a server or client certificate. A rotation changes the certificate's issuer, its private key, and
+//! the CAs that a kubeconfig trusts.
+//!
+//! Nothing revokes a certificate, and servers show theirs to everybody. So a new CA must never sign an old key, not even for a moment.
 
 use std::path::{Path, PathBuf};
 
 use cluster::artifacts::kubeconfig::Kubeconfig;
-use cluster::artifacts::layout::{KUBELET_DIR, KUBELET_KUBECONFIG};
+use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use host::{Observe, Secret};
+use kubeadm::Event;
+use kubeadm::actions::certificates::key_forge::KeyForge;
 use kubeadm::certs::stored::load_kubeconfig;
 use kubeadm::observed::certificates::files::{load_certificates, load_key};
 use pki::{Certificate, PrivateKey};
 
 use super::RotationError;
 use super::keys::Succession;
+use super::kubelet_keys;
 use super::new_file::NewFile;
 
-/// The kubelet's serving certificate if the cluster signs it, relative to the kubelet's directory.
-const KUBELET_SERVING: &str = "pki/kubelet-server-current.pem";
+/// The kubelet's serving certificate if the cluster signs it, in the kubelet's certificate directory.
+const KUBELET_SERVING: &str = "kubelet-server-current.pem";
 
 /// The CA certificates that a bundle must contain in place of the rotated CA's existing ones.
 pub(super) struct Trusted<'a> {
@@ -67,12 +72,13 @@ impl Credential {
         if let Some(user) = kubeconfig.current_user() {
             chain = Certificate::parse_all_pem(&user.certificate_data()).unwrap_or_default();
             if chain.is_empty() && !user.certificate_file().is_empty() {
-                let (certificate, key) = (user.certificate_file(), user.key_file());
-                found.extend(Self::pem(
-                    host,
-                    &path.with_file_name("").join(certificate),
-                    &path.with_file_name("").join(key),
-                )?);
+                let [certificate, key] =
+                    [user.certificate_file(), user.key_file()].map(|name| path.with_file_name("").join(name));
+                match user.key_file() {
+                    // The key is embedded, so the successor of the certificate is embedded beside it.
+                    "" => chain = load_certificates(host, &certificate)?,
+                    _ => found.extend(Self::pem(host, &certificate, &key)?),
+                }
             }
         }
         found.push(Self { path: path.into(), chain, form: Form::Kubeconfig(kubeconfig) });
@@ -81,48 +87,77 @@ impl Credential {
 
     /// The kubelet's kubeconfig, its client certificate, and its serving certificate.
     pub fn of_kubelet(host: &dyn Observe) -> Result<Vec<Self>, RotationError> {
-        let serving = Path::new(KUBELET_DIR).join(KUBELET_SERVING);
+        let serving = kubelet_keys::directory(host).join(KUBELET_SERVING);
         let mut found = Self::kubeconfig(host, Path::new(KUBELET_KUBECONFIG))?;
         found.extend(Self::pem(host, &serving, &serving)?);
         Ok(found)
     }
 
-    /// The key of the certificate.
-    pub fn key(&self, host: &dyn Observe) -> Result<PrivateKey, RotationError> {
+    fn key(&self, host: &dyn Observe) -> Result<PrivateKey, RotationError> {
         match &self.form {
             Form::Pem { key } => Ok(load_key(host, key)?),
             Form::Kubeconfig(kubeconfig) => Ok(kubeadm::certs::stored::embedded_key(kubeconfig, &self.path)?),
         }
     }
 
-    /// Returns the file with this chain and these trusted CAs, or `None` if nothing changes.
+    /// Whether the key belongs to the certificate. A run can be killed between the two files of a pair.
+    pub fn has_its_key(&self, host: &dyn Observe) -> bool {
+        self.chain.first().is_some_and(|leaf| self.key(host).is_ok_and(|key| leaf.matches_key(&key)))
+    }
+
+    /// Returns the key's file with this key, if the key has a file of its own.
+    pub fn key_file(&self, key: &PrivateKey) -> Option<NewFile> {
+        match &self.form {
+            Form::Pem { key: path } if *path != self.path => Some(NewFile::of_key(path, key)),
+            _ => None,
+        }
+    }
+
+    /// Returns the files that change for this chain, its key if that is new, and these trusted CAs. A certificate comes before its key.
     pub fn with(
         &self,
         host: &dyn Observe,
         chain: &[Certificate],
+        new_key: Option<&PrivateKey>,
         trusted: &Trusted<'_>,
-    ) -> Result<Option<NewFile>, RotationError> {
+    ) -> Result<Vec<NewFile>, RotationError> {
         let certificates = Certificate::bundle_to_pem(chain);
+        let key_pem =
+            || new_key.map_or_else(|| self.key(host).map(|key| key.to_pem()), |key| Ok(key.to_pem()));
         let content = match &self.form {
-            Form::Pem { .. } if chain == self.chain => return Ok(None),
-            Form::Pem { key } if *key == self.path => certificates + &self.key(host)?.to_pem(),
+            Form::Pem { .. } if chain == self.chain => return Ok(Vec::new()),
+            Form::Pem { key } if *key == self.path => certificates + &key_pem()?,
             Form::Pem { .. } => certificates,
             Form::Kubeconfig(existing) => {
                 let mut kubeconfig = existing.clone();
                 let has_other_cas = trust(&mut kubeconfig, trusted);
                 match kubeconfig.current_user_mut() {
                     Some(user) if chain != self.chain => {
-                        let key = user.key_data();
-                        user.embed_certificate(certificates.as_bytes(), key.expose());
+                        user.embed_certificate(certificates.as_bytes(), key_pem()?.as_bytes());
                     }
                     _ if has_other_cas => {}
-                    _ => return Ok(None),
+                    _ => return Ok(Vec::new()),
                 }
                 kubeconfig.render()
             }
         };
-        Ok(Some(NewFile::new(&self.path, Secret::new(content.into_bytes()))))
+        let file = NewFile::new(&self.path, Secret::new(content.into_bytes()));
+        Ok([file].into_iter().chain(new_key.and_then(|key| self.key_file(key))).collect())
     }
+}
+
+/// Generates the key for the successor of a certificate: one of the same kind, or else of the default kind.
+pub(super) fn next_key(leaf: &Certificate) -> Result<PrivateKey, RotationError> {
+    let algorithm = leaf.public_key().key_type().to_string().parse().unwrap_or_default();
+    Ok(KeyForge::on_demand(algorithm).take()?)
+}
+
+/// The warning about a certificate that a rotation cannot replace.
+pub(super) fn foreign_warning(path: &Path) -> Event {
+    Event::warning(format!(
+        "others have issued {}, so it keeps its key; if that key may have been stolen, replace both yourself",
+        path.display()
+    ))
 }
 
 /// Updates the CAs of each cluster in the kubeconfig that embeds a rotated CA. Returns whether anything changed.

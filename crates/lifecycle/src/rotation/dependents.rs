@@ -29,6 +29,8 @@ pub struct Dependents {
     pub pods: Vec<StalePod>,
     /// Secrets with a token of the replaced key, and the day on which it was last used.
     pub tokens: Vec<(String, Option<String>)>,
+    /// The Secrets of the bootstrap tokens that `finish` deletes.
+    pub bootstrap_tokens: Vec<String>,
     /// Secrets and ConfigMaps that contain a replaced CA but not its successor. They may or may not be in use.
     pub copies: Vec<String>,
     /// Users that have permissions, and may have a certificate of the replaced CA.
@@ -81,6 +83,10 @@ impl Dependents {
             let last_used = object["metadata"]["labels"][LAST_USED].as_str().map(str::to_owned);
             self.tokens.push((name_of(object), last_used));
         }
+        let ends_tokens = record.cas.contains_key(&Root::Cluster) && !record.is_aborted;
+        if ends_tokens && tokens::is_earlier_bootstrap_token(object, record.began) {
+            self.bootstrap_tokens.push(name_of(object));
+        }
         let mut values =
             object["data"].as_object().into_iter().flatten().filter_map(|(_, value)| value.as_str());
         if values.any(|value| old_copies::has_only_replaced_ca(value, kind == "Secret", record)) {
@@ -114,6 +120,10 @@ impl Dependents {
     /// Returns a message for each kind of dependent that only might lose access.
     pub fn possible(&self) -> Vec<String> {
         let sentences = [
+            sentence(
+                "bootstrap tokens from before the rotation, which `finish` deletes",
+                self.bootstrap_tokens.iter().cloned(),
+            ),
             sentence("objects that contain only a replaced CA", self.copies.iter().cloned()),
             sentence(
                 "users that may have a certificate of the replaced CA",

@@ -5,7 +5,7 @@
 //! | file | trust | sign | refuse | done |
 //! |---|---|---|---|---|
 //! | a CA's certificate file | B X A | B X A | B X | B |
-//! | certificates that it signs | by B, X | by B, X | by B, X; the API server's and the front proxy's without X | by B |
+//! | certificates that it signs, each for a new key | by B, X | by B, X | by B, X; the API server's and the front proxy's without X | by B |
 //! | CAs in kubeconfigs | B X A | B X A | B X A | B |
 //! | the controller manager's signer | as before | B | B | `ca.crt` again |
 //! | `sa.pub` | both | both | new | new |
@@ -25,8 +25,9 @@ use kubeadm::observed::certificates::files::{PairPaths, load_certificates, load_
 use kubeadm::observed::manifest::Manifest;
 use pki::{Certificate, PrivateKey, PublicKey};
 
-use super::credential::{Credential, Trusted};
+use super::credential::{Credential, Trusted, next_key};
 use super::keys::{CaChange, Keys, Succession, TOKEN_KEY, TOKEN_PUBLIC_KEYS, TokenKeyChange};
+use super::kubelet_keys::OwnServing;
 use super::new_file::NewFile;
 use super::root::SIGNER_ARGUMENTS;
 use super::state::Process;
@@ -38,19 +39,20 @@ const LONGEST_ROTATION: SignedDuration = SignedDuration::from_hours(90 * 24);
 /// The changes that bring a node into a phase.
 #[derive(Default)]
 pub(super) struct Changes {
-    /// The files to write, ordered so that the node still works after a power loss at any point.
+    /// The files to write, ordered so that a power loss breaks at most one pair of certificate and key, which the next run replaces.
     pub files: Vec<NewFile>,
     pub restarts: BTreeSet<Process>,
-    /// Certificates signed by an unrelated CA, which are left unchanged.
+    /// Certificates that others have issued, which are left unchanged.
     pub foreign: Vec<PathBuf>,
 }
 
-/// Compares the files of this node with those of a phase.
+/// Compares the files of this node with those of a phase. With `replaces_all`, certificates of the target CAs get new keys too.
 pub(super) fn changes(
     host: &dyn Observe,
     directory: &Path,
     keys: &Keys,
     phase: Phase,
+    replaces_all: bool,
 ) -> Result<Changes, RotationError> {
     let mut files = Files {
         host,
@@ -58,6 +60,7 @@ pub(super) fn changes(
         phase,
         began: keys.began,
         is_aborted: keys.is_aborted,
+        replaces_all,
         changes: Changes::default(),
     };
     if phase == Phase::Received {
@@ -124,6 +127,7 @@ struct Files<'a> {
     phase: Phase,
     began: Timestamp,
     is_aborted: bool,
+    replaces_all: bool,
     changes: Changes,
 }
 
@@ -214,6 +218,9 @@ impl Files<'_> {
                 self.credential(ca, &credential, self.phase != Phase::Done, readers)?;
             }
         }
+        let OwnServing { files, foreign } = OwnServing::plan(self.host, self.began)?;
+        files.into_iter().for_each(|file| self.put(file, &[Process::Kubelet]));
+        self.changes.foreign.extend(foreign);
         Ok(())
     }
 
@@ -226,17 +233,24 @@ impl Files<'_> {
     ) -> Result<(), RotationError> {
         let Succession { from, to, bridge } = &ca.certificates;
         let chain_of = |leaf| [leaf].into_iter().chain(has_bridge.then(|| bridge.clone())).collect();
-        let chain: Vec<Certificate> = match credential.chain.first() {
-            None => Vec::new(),
-            Some(leaf) if leaf.is_signed_by(to) => chain_of(leaf.clone()),
-            Some(leaf) if leaf.is_signed_by(from) => chain_of(pki::reissue(leaf, to, &ca.to_key)?),
+        let (chain, new_key): (Vec<Certificate>, _) = match credential.chain.first() {
+            None => (Vec::new(), None),
+            Some(leaf)
+                if leaf.is_signed_by(to) && !self.replaces_all && credential.has_its_key(self.host) =>
+            {
+                (chain_of(leaf.clone()), None)
+            }
+            Some(leaf) if leaf.is_signed_by(from) || leaf.is_signed_by(to) => {
+                let key = next_key(leaf)?;
+                (chain_of(pki::reissue(leaf, key.public_key(), to, &ca.to_key)?), Some(key))
+            }
             Some(_) => {
                 self.changes.foreign.push(credential.path.clone());
-                credential.chain.clone()
+                (credential.chain.clone(), None)
             }
         };
         let trusted = trusted_by_clients(&ca.certificates, self.phase);
-        if let Some(file) = credential.with(self.host, &chain, &trusted)? {
+        for file in credential.with(self.host, &chain, new_key.as_ref(), &trusted)? {
             self.put(file, readers);
         }
         Ok(())
@@ -314,7 +328,7 @@ impl Files<'_> {
 
     fn private_key(&mut self, path: &Path, key: &PrivateKey, readers: &[Process]) {
         if !load_key(self.host, path).is_ok_and(|existing| existing.public_key() == key.public_key()) {
-            self.put(NewFile::new(path, Secret::new(key.to_pem().as_bytes().to_vec())), readers);
+            self.put(NewFile::of_key(path, key), readers);
         }
     }
 }

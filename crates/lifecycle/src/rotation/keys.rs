@@ -12,10 +12,11 @@ use kubeadm::observed::certificates::files::{PairPaths, load_certificates, load_
 use pki::{CaSpec, Certificate, PrivateKey, Validity};
 use serde::{Deserialize, Serialize};
 
+use super::record::Record;
 use super::{Root, RotationError, pem};
 
 /// A new CA is backdated by this much, for hosts whose clocks are behind.
-const BACKDATE: SignedDuration = SignedDuration::from_mins(5);
+pub(super) const BACKDATE: SignedDuration = SignedDuration::from_mins(5);
 
 /// The file with the key that signs service account tokens.
 pub(super) const TOKEN_KEY: &str = "sa.key";
@@ -100,6 +101,17 @@ impl Keys {
             keys.cas.push(CaChange { root, certificates: Succession { from, to, bridge }, from_key, to_key });
         }
         Ok(keys)
+    }
+
+    /// Loads the new CAs of a node that has deleted the old keys. The new keys stand in for those, so this serves only the phase `done`.
+    pub fn remaining(host: &dyn Observe, directory: &Path, record: &Record) -> Result<Self, RotationError> {
+        let mut cas = Vec::new();
+        for (&root, certificates) in &record.cas {
+            let Some((spec, _)) = root.ca() else { continue };
+            let key = || load_key(host, &PairPaths::of(directory, spec.base_name).key);
+            cas.push(CaChange { root, certificates: certificates.clone(), from_key: key()?, to_key: key()? });
+        }
+        Ok(Self { began: record.began, is_aborted: false, cas, tokens: None })
     }
 
     /// Reverses the rotation. The reverse bridge is issued only now, because after a finished rotation it would make

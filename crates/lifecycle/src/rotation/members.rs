@@ -6,7 +6,7 @@ use cluster::kube::{ApiError, Client, ObjectPath};
 use host::Observe;
 use jiff::Timestamp;
 use kubeadm::observed::api_servers;
-use kubeadm::observed::node_object::is_windows;
+use kubeadm::observed::node_object::{is_ready, is_windows};
 
 use super::record::{Record, patiently};
 use super::{Phase, Root};
@@ -19,6 +19,8 @@ pub(super) struct Members {
     pub workers: usize,
     /// The worker nodes that have not yet switched to the new CA.
     pub workers_behind: Vec<String>,
+    /// The worker nodes that are ready, and whose old keys an earlier release has certified with the new CA.
+    pub workers_with_old_keys: Vec<String>,
     /// The Windows nodes among `workers_behind`. They cannot run `continue`.
     pub windows_behind: Vec<String>,
     /// A node has joined since the rotation began.
@@ -32,7 +34,7 @@ impl Members {
 
     async fn list(host: &dyn Observe, client: &Client, record: &Record) -> Result<Self, ApiError> {
         let (mut control_planes, mut workers, mut has_newcomer) = (BTreeSet::new(), BTreeMap::new(), false);
-        let mut windows_behind = Vec::new();
+        let (mut windows_behind, mut workers_with_old_keys) = (Vec::new(), Vec::new());
         let visit = |node: serde_json::Value| {
             let metadata = &node["metadata"];
             let name = metadata["name"].as_str().unwrap_or_default().to_owned();
@@ -43,7 +45,10 @@ impl Members {
                 control_planes.insert(name);
             } else {
                 windows_behind.extend(is_windows(&node).then(|| name.clone()));
-                workers.insert(name, record.has_marked(&node));
+                let (has_new_ca, has_followed) = (record.has_marked(&node), record.has_followed(&node));
+                workers_with_old_keys
+                    .extend((has_new_ca && !has_followed && is_ready(&node)).then(|| name.clone()));
+                workers.insert(name, has_new_ca || has_followed);
             }
         };
         client.for_each(&ObjectPath::collection("v1", "Node", "")?, visit).await?;
@@ -62,12 +67,23 @@ impl Members {
         let behind = workers.iter().filter(|(_, has_followed)| visits_workers && !**has_followed);
         let workers_behind = behind.map(|(name, _)| name.clone()).collect();
         windows_behind.retain(|name| visits_workers && workers.get(name) == Some(&false));
-        Ok(Self { control_planes, workers: workers.len(), workers_behind, windows_behind, has_newcomer })
+        workers_with_old_keys.retain(|name| workers.contains_key(name));
+        Ok(Self {
+            control_planes,
+            workers: workers.len(),
+            workers_behind,
+            workers_with_old_keys,
+            windows_behind,
+            has_newcomer,
+        })
     }
 
     /// The control-plane nodes that have not completed a phase.
     pub fn before(&self, phase: Phase, record: &Record) -> Vec<String> {
-        let is_behind = |name: &&String| record.nodes.get(*name).is_none_or(|reached| *reached < phase);
+        let is_behind = |name: &&String| {
+            record.nodes.get(*name).is_none_or(|reached| *reached < phase)
+                || (phase == Phase::Done && record.may_end_with_old_keys(name))
+        };
         self.control_planes.iter().filter(is_behind).cloned().collect()
     }
 

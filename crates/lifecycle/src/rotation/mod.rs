@@ -1,4 +1,4 @@
-//! `certs rotate-ca`: replaces the CAs and the service account key of a running cluster.
+//! `certs rotate-ca`: replaces the CAs of a running cluster, the keys of their certificates, and the service account key.
 //!
 //! The old CA signs a *bridge*: a certificate with the name and the key of the new CA. The control plane sends the
 //! bridge in all its certificate chains, so a client that trusts either CA accepts them. Nodes can therefore switch in
@@ -20,6 +20,7 @@ mod etcd_hosts;
 mod files;
 mod finish;
 mod keys;
+mod kubelet_keys;
 mod members;
 mod new_file;
 mod node;
@@ -50,7 +51,7 @@ use serde::{Deserialize, Serialize};
 pub use dependents::{Dependents, StalePod};
 pub use error::RotationError;
 pub use finish::{FinishRequest, finish};
-pub use progress::{Next, NodeProgress, Progress, RotationOutcome, Step, reminder, status};
+pub use progress::{Next, NodeProgress, Progress, Replacement, RotationOutcome, Step, reminder, status};
 pub use root::Root;
 pub(crate) use run::reconcile;
 pub use run::{abort, resume};
@@ -62,7 +63,7 @@ pub use start::{StartRequest, start};
 pub enum Phase {
     /// The node has the new keys, and nothing uses them.
     Received,
-    /// The node accepts the old and the new keys. Its own certificates are signed by the new CAs.
+    /// The node accepts the old and the new keys. Its own certificates have new keys, and are signed by the new CAs.
     Trust,
     /// The node signs tokens and kubelet certificates with the new keys. All other control-plane nodes accept them.
     Sign,

@@ -6,6 +6,7 @@ use cluster::artifacts::layout::{KUBERNETES_DIR, MANIFESTS_DIR};
 use host::files::{FileSpec, Staging};
 use host::{Host, HostError, Secret};
 use kubeadm::actions::host::replacement::{in_place_of, place};
+use pki::PrivateKey;
 
 /// The new content of a file.
 pub(super) struct NewFile {
@@ -19,6 +20,11 @@ impl NewFile {
     /// New content for an existing file.
     pub fn new(path: &Path, content: Secret<Vec<u8>>) -> Self {
         Self { path: path.into(), content, like: path.into() }
+    }
+
+    /// A file with nothing but a private key.
+    pub fn of_key(path: &Path, key: &PrivateKey) -> Self {
+        Self::new(path, Secret::new(key.to_pem().as_bytes().to_vec()))
     }
 }
 

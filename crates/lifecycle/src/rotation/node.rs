@@ -134,7 +134,7 @@ impl<'a> ControlPlaneNode<'a> {
 
     /// What this node lacks to be in a phase.
     pub fn changes(&self, state: &NodeState, phase: Phase) -> Result<Changes, RotationError> {
-        files::changes(self.context.host, &self.directory, &state.keys, phase)
+        files::changes(self.context.host, &self.directory, &state.keys, phase, state.may_have_old_keys())
     }
 
     /// Writes the files of a phase, restarts what has to read them, and checks that the API server is in that phase. Needs no API server
@@ -142,10 +142,12 @@ impl<'a> ControlPlaneNode<'a> {
     pub async fn enter(&self, state: &mut NodeState, phase: Phase) -> Result<(), RotationError> {
         let Changes { files, restarts, .. } = self.changes(state, phase)?;
         if state.phase == phase && files.is_empty() && state.restarts.is_empty() {
-            // A killed run may have left the copies of a hardened etcd behind.
-            etcd_user::follow(self.context.host, &self.directory.join("etcd"))?;
             neighbours::refresh(self.context, Outdated::Restart).await;
             return proof::wait_for_api_server(self, &state.keys, phase).await;
+        }
+        if state.may_have_old_keys() {
+            // The release that began the rotation has not checked from where the components read their keys.
+            self.check_arguments(&state.keys.roots())?;
         }
         // Going back to accepting the old keys is never held up.
         if phase > state.phase {
@@ -161,6 +163,10 @@ impl<'a> ControlPlaneNode<'a> {
             .extend(restarts.into_iter().filter(|process| *process != Process::Etcd || self.has_etcd()));
         self.save(state)?;
         self.write(&files)?;
+        if state.may_have_old_keys() {
+            state.has_new_keys = true;
+            self.save(state)?;
+        }
         self.restart(state).await?;
         proof::wait_for_api_server(self, &state.keys, phase).await?;
         neighbours::refresh(self.context, Outdated::Restart).await;
@@ -170,15 +176,16 @@ impl<'a> ControlPlaneNode<'a> {
         Ok(())
     }
 
-    /// Completes a step that was killed before all processes had restarted. The API server may be one of them.
+    /// Completes a step that was killed before all files were written and all processes had restarted. The API server may not work
+    /// until then, for example if a certificate was written and its key was not.
     pub async fn complete_interrupted_step(&self) -> Result<(), RotationError> {
-        match self.state()? {
-            Some(mut state) if !state.restarts.is_empty() => {
-                let phase = state.phase;
-                self.enter(&mut state, phase).await
-            }
-            _ => Ok(()),
+        let Some(mut state) = self.state()? else { return Ok(()) };
+        let phase = state.phase;
+        if !state.restarts.is_empty() || !self.changes(&state, phase)?.files.is_empty() {
+            return self.enter(&mut state, phase).await;
         }
+        // A killed run may have left the copies of a hardened etcd behind.
+        Ok(etcd_user::follow(self.context.host, &self.directory.join("etcd"))?)
     }
 
     fn write(&self, files: &[new_file::NewFile]) -> Result<(), RotationError> {

@@ -77,7 +77,8 @@ pub(super) fn warn_of_files(context: Context<'_>, record: &Record) {
                 path.display()
             );
             if of_users.contains(&path) {
-                message = format!("{message}; {}", copies::replacement_advice(host, &path));
+                message = copies::lockout_warning(context, &path)
+                    .unwrap_or_else(|| format!("{message}; {}", copies::replacement_advice(host, &path)));
             }
             context.tell(Event::warning(message));
         }

@@ -16,25 +16,41 @@ pub enum RotationOutcome {
     NotUnderWay,
     UnderWay(Progress),
     /// The rotation has just ended on all nodes.
-    Ended {
-        is_aborted: bool,
-    },
+    Finished(Replacement),
+    /// The way back from an aborted rotation has just ended on all nodes.
+    Undone,
     /// This worker node no longer needs the replaced CA.
     WorkerFollows,
     /// This worker node cannot switch until all control-plane nodes sign with the new CA.
     WorkerWaits,
 }
 
+/// What a rotation replaces.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Replacement {
+    pub roots: Vec<Root>,
+    /// An earlier release has begun the rotation, so the new CAs may have signed old keys. Only another rotation ends those
+    /// certificates before they expire.
+    pub certified_old_keys: bool,
+}
+
+impl Replacement {
+    pub(super) fn of(record: &Record) -> Self {
+        Self { roots: record.roots.clone(), certified_old_keys: record.has_certified_old_keys() }
+    }
+}
+
 /// A rotation that is under way.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
     pub began: Timestamp,
-    pub roots: Vec<Root>,
+    pub replacement: Replacement,
     pub is_aborted: bool,
     pub control_planes: Vec<NodeProgress>,
     /// How many worker nodes there are.
     pub workers: usize,
-    /// The number of worker nodes that have not yet switched to the new CA.
+    /// The number of worker nodes that do not yet have the new CA and new keys.
     pub workers_behind: usize,
     /// What to do with the Windows nodes among them.
     pub windows_advice: Option<String>,
@@ -88,11 +104,11 @@ impl Progress {
             |name: &String| NodeProgress { name: name.clone(), phase: record.nodes.get(name).copied() };
         Self {
             began: record.began,
-            roots: record.roots.clone(),
+            replacement: Replacement::of(record),
             is_aborted: record.is_aborted,
             control_planes: members.control_planes.iter().map(node).collect(),
             workers: members.workers,
-            workers_behind: members.workers_behind.len(),
+            workers_behind: members.workers_behind.len() + members.workers_with_old_keys.len(),
             windows_advice: about_windows(&members.windows_behind),
             next: Next::of(record, members),
         }
@@ -104,15 +120,19 @@ impl Next {
         let all = || members.control_planes.iter().cloned().collect();
         let before = |phase| members.before(phase, record);
         let withdrawn = record.withdrawn.intersection(&members.control_planes).cloned().collect();
-        let is_cut_begun = !record.trying.is_empty();
+        let mut workers = members.workers_with_old_keys.clone();
+        // Once the old CA is refused, a worker node that lacks the new one cannot follow any more.
+        if record.signed_at.is_some() && record.trying.is_empty() && !record.is_final {
+            workers.extend_from_slice(&members.workers_behind);
+        }
         let steps = [
             (Step::Receive, before(Phase::Received)),
             (Step::Continue, if record.is_final { before(Phase::Done) } else { withdrawn }),
             (Step::Continue, before(Phase::Trust)),
             (Step::Continue, before(Phase::Sign)),
+            (Step::Workers, workers),
             // The node that the others waited for has been removed.
             (Step::Continue, if record.is_final || record.signed_at.is_none() { all() } else { Vec::new() }),
-            (Step::Workers, if is_cut_begun { Vec::new() } else { members.workers_behind.clone() }),
             (Step::Finish, members.untried(record)),
         ];
         let first = steps.into_iter().find(|(_, nodes)| !nodes.is_empty());

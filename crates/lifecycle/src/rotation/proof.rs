@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use cluster::artifacts::certificates::API_SERVER;
 use cluster::artifacts::etcd_overrides::READYZ;
 use cluster::kube::{Deadline, Handshake, Poll, handshake};
 use host::Diagnostic;
+use kubeadm::observed::certificates::files::{PairPaths, load_chain};
 use pki::Certificate;
 
 use super::keys::{Keys, Succession};
@@ -38,9 +40,11 @@ pub(super) async fn wait_for_api_server(
     }
     let client = node.client().await?;
     let (address, port) = (&node.api_server.advertise_address, node.api_server.bind_port);
+    let (own, _) =
+        load_chain(node.context.host, &PairPaths::of(&node.directory, API_SERVER.base_name).certificate)?;
     let look = async || -> Result<(), String> {
         let shown = handshake(address, u16::try_from(port).unwrap_or_default(), HANDSHAKE_TIMEOUT).await;
-        check_handshake(&shown.map_err(|e| e.to_string())?, keys, phase)?;
+        check_handshake(&shown.map_err(|e| e.to_string())?, &own, keys, phase)?;
         let Some(tokens) = &keys.tokens else { return Ok(()) };
         let published = match client.text("/openid/v1/jwks").await {
             // An API server whose issuer is not an HTTPS URL does not publish its keys.
@@ -58,7 +62,8 @@ pub(super) async fn wait_for_api_server(
     outcome.map_err(|reason| RotationError::NotInForce { reason })
 }
 
-fn check_handshake(shown: &Handshake, keys: &Keys, phase: Phase) -> Result<(), String> {
+/// `own` is the certificate in the API server's file.
+fn check_handshake(shown: &Handshake, own: &Certificate, keys: &Keys, phase: Phase) -> Result<(), String> {
     let accepts = |ca: &Certificate| shown.client_cas.iter().any(|name| name == ca.subject().der());
     let chain: Vec<Certificate> =
         shown.chain.iter().filter_map(|der| Certificate::from_der(der).ok()).collect();
@@ -66,7 +71,9 @@ fn check_handshake(shown: &Handshake, keys: &Keys, phase: Phase) -> Result<(), S
         let Succession { from, to, .. } = &ca.certificates;
         check_accepted(ca.root, accepts(from), accepts(to), phase)?;
         match chain.as_slice() {
-            [leaf, ..] if leaf.is_signed_by(from) => return Err("it serves its earlier certificate".into()),
+            [leaf, ..] if leaf.is_signed_by(from) || (leaf.is_signed_by(to) && leaf != own) => {
+                return Err("it serves its earlier certificate".into());
+            }
             [leaf, rest @ ..] if leaf.is_signed_by(to) && rest.is_empty() != (phase >= Phase::Refuse) => {
                 return Err("it serves its earlier certificate chain".into());
             }

@@ -13,6 +13,7 @@ use kubeadm::observed::certificates::rotation::bridge;
 use pki::Certificate;
 
 use super::credential::{Trusted, trust};
+use super::keys::BACKDATE;
 use super::record::{API_TIMEOUT, Record, key_ids_of_api_server, patiently};
 use super::{Root, tokens};
 
@@ -75,6 +76,9 @@ pub(super) async fn repair(context: Context<'_>, client: &Client, directory: &Pa
         return Ok(());
     }
     remove_uploaded_certificates(client).await?;
+    if let Some(began) = cas.first().and_then(|ca| ca.not_before().checked_add(BACKDATE).ok()) {
+        tokens::delete_bootstrap_tokens(context, client, began).await?;
+    }
     // Pods read the CA once, and the restored ones may have started before the controller manager has published it.
     let (root, deadline, mut poll) =
         (maps(KUBE_SYSTEM)?.named("kube-root-ca.crt"), Deadline::after(API_TIMEOUT), Poll::shared());
@@ -98,7 +102,7 @@ pub(super) async fn remove_uploaded_certificates(client: &Client) -> Result<(), 
     patiently(async || client.delete(&path).await).await.map(drop)
 }
 
-/// Removes the replaced CAs, the bridges and the tokens of the replaced key from the cluster. Call this only when no
+/// Removes the replaced CAs, the bridges and the earlier tokens from the cluster. Call this only when no
 /// API server accepts them any more.
 pub(super) async fn remove_replaced(
     context: Context<'_>,
@@ -108,6 +112,9 @@ pub(super) async fn remove_replaced(
     remove_uploaded_certificates(client).await?;
     if let Some(ca) = record.cas.get(&Root::Cluster) {
         cluster_info(client, &Trusted { succession: ca, cas: vec![&ca.to] }).await?;
+        if !record.is_aborted {
+            tokens::delete_bootstrap_tokens(context, client, record.began).await?;
+        }
     }
     if let Some(ids) = &record.token_keys {
         tokens::renew(context, client, std::slice::from_ref(&ids.to), API_TIMEOUT).await?;

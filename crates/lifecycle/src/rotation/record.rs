@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::keys::{Keys, Succession, TOKEN_PUBLIC_KEYS};
-use super::state::{NodeState, VERSION, parse};
+use super::state::{NodeState, VERSION_WITH_OLD_KEYS, parse};
 use super::{Phase, Root, RotationError};
 
 /// Timeout for a request that is repeated while API servers and etcd members restart.
@@ -35,7 +35,7 @@ const KEY: &str = "rotation.json";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Record {
-    version: u32,
+    pub version: u32,
     /// Identifies the rotation.
     pub began: Timestamp,
     pub roots: Vec<Root>,
@@ -57,6 +57,9 @@ pub(super) struct Record {
     pub withdrawn: BTreeSet<String>,
     /// The point of no return is passed: nodes delete the replaced keys.
     pub is_final: bool,
+    /// In [`VERSION_WITH_OLD_KEYS`]: the control-plane nodes that are done, and have new keys.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    with_new_keys: BTreeSet<String>,
 }
 
 /// The IDs by which tokens name the replaced service account key and its successor.
@@ -72,13 +75,17 @@ impl Record {
         let NodeState { keys, phase, .. } = state;
         // After an abort, the node does not know how far others had come.
         let furthest = if keys.is_aborted { Phase::Refuse } else { *phase };
-        Self { furthest, nodes: [(node.to_owned(), Phase::Received)].into(), ..Self::of_keys(keys) }
+        Self {
+            furthest,
+            nodes: [(node.to_owned(), Phase::Received)].into(),
+            ..Self::of_keys(state.version, keys)
+        }
     }
 
-    fn of_keys(keys: &Keys) -> Self {
+    fn of_keys(version: u32, keys: &Keys) -> Self {
         let id = |key: &PrivateKey| key_id(key.public_key());
         Self {
-            version: VERSION,
+            version,
             began: keys.began,
             roots: keys.roots(),
             cas: keys.cas.iter().map(|ca| (ca.root, ca.certificates.clone())).collect(),
@@ -94,6 +101,7 @@ impl Record {
             passed: BTreeSet::new(),
             withdrawn: BTreeSet::new(),
             is_final: false,
+            with_new_keys: BTreeSet::new(),
         }
     }
 
@@ -111,6 +119,9 @@ impl Record {
     /// Records that a node has completed a phase.
     pub fn note(&mut self, node: &str, phase: Phase) -> Result<(), RotationError> {
         self.nodes.insert(node.to_owned(), phase);
+        if phase == Phase::Done && self.has_certified_old_keys() {
+            self.with_new_keys.insert(node.to_owned());
+        }
         if phase < Phase::Refuse {
             for nodes in [&mut self.trying, &mut self.passed, &mut self.withdrawn] {
                 nodes.remove(node);
@@ -146,7 +157,9 @@ impl Record {
         }
         let nodes = self.nodes.keys().map(|name| (name.clone(), Phase::Received)).collect();
         match keys {
-            Some(keys) => *self = Self { furthest: self.furthest, nodes, ..Self::of_keys(keys) },
+            Some(keys) => {
+                *self = Self { furthest: self.furthest, nodes, ..Self::of_keys(self.version, keys) }
+            }
             None if self.furthest < Phase::Sign => {
                 // An early abort needs no reverse bridge.
                 self.cas.values_mut().for_each(|ca| swap(&mut ca.from, &mut ca.to));
@@ -203,6 +216,26 @@ impl Record {
     /// accepts the old keys, so the control-plane nodes that have started roll back in one step.
     pub fn is_aborted_early(&self) -> bool {
         self.is_aborted && self.furthest < Phase::Sign
+    }
+
+    /// Whether an earlier release has begun the rotation, so that the new CAs may have signed old keys.
+    pub fn has_certified_old_keys(&self) -> bool {
+        self.version == VERSION_WITH_OLD_KEYS && !self.is_aborted && !self.cas.is_empty()
+    }
+
+    /// Whether a control-plane node may still have its old keys, although the point of no return is passed.
+    pub fn may_end_with_old_keys(&self, node: &str) -> bool {
+        self.is_final && self.has_certified_old_keys() && !self.with_new_keys.contains(node)
+    }
+
+    /// The value of [`ANNOTATION`] on a worker node that has followed. It differs from that of a release which kept the keys.
+    pub fn worker_mark(&self) -> String {
+        format!("{}{}", self.mark(), if self.has_certified_old_keys() { "/new-keys" } else { "" })
+    }
+
+    /// Whether a Node has that value.
+    pub fn has_followed(&self, node: &Value) -> bool {
+        node["metadata"]["annotations"][ANNOTATION].as_str() == Some(&self.worker_mark())
     }
 
     /// The value of [`ANNOTATION`].

@@ -64,20 +64,26 @@ impl Root {
             Self::Cluster => &[
                 (KubeApiServer, "client-ca-file", "ca.crt"),
                 (KubeApiServer, "tls-cert-file", "apiserver.crt"),
+                (KubeApiServer, "tls-private-key-file", "apiserver.key"),
                 (KubeApiServer, "kubelet-client-certificate", "apiserver-kubelet-client.crt"),
+                (KubeApiServer, "kubelet-client-key", "apiserver-kubelet-client.key"),
                 (KubeControllerManager, "root-ca-file", "ca.crt"),
             ],
             Self::FrontProxy => &[
                 (KubeApiServer, "requestheader-client-ca-file", "front-proxy-ca.crt"),
                 (KubeApiServer, "proxy-client-cert-file", "front-proxy-client.crt"),
+                (KubeApiServer, "proxy-client-key-file", "front-proxy-client.key"),
             ],
             Self::Etcd => &[
                 (Etcd, "trusted-ca-file", "etcd/ca.crt"),
                 (Etcd, "peer-trusted-ca-file", "etcd/ca.crt"),
                 (Etcd, "cert-file", "etcd/server.crt"),
+                (Etcd, "key-file", "etcd/server.key"),
                 (Etcd, "peer-cert-file", "etcd/peer.crt"),
+                (Etcd, "peer-key-file", "etcd/peer.key"),
                 (KubeApiServer, "etcd-cafile", "etcd/ca.crt"),
                 (KubeApiServer, "etcd-certfile", "apiserver-etcd-client.crt"),
+                (KubeApiServer, "etcd-keyfile", "apiserver-etcd-client.key"),
             ],
             Self::ServiceAccounts => &[
                 (KubeApiServer, "service-account-key-file", "sa.pub"),

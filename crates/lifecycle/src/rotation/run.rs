@@ -4,20 +4,22 @@
 use std::io::BufRead;
 
 use cluster::kube::Client;
+use kubeadm::Context;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::self_hosted;
 use kubeadm::situation::{Operation, Permit};
-use kubeadm::{Context, Event};
 use pki::CertificateKey;
 
+use super::credential::foreign_warning;
 use super::files::trusted_by_servers;
+use super::keys::Keys;
 use super::members::Members;
 use super::node::ControlPlaneNode;
 use super::record::Record;
 use super::state::NodeState;
 use super::{
-    Phase, Progress, Root, RotationError, RotationOutcome, etcd_hosts, old_copies, published, transfer,
-    worker,
+    Phase, Progress, Replacement, Root, RotationError, RotationOutcome, etcd_hosts, old_copies, published,
+    transfer, worker,
 };
 
 /// Advances this node as far as possible without `finish`. A control-plane node needs the certificate key the first
@@ -136,6 +138,11 @@ impl<'a> Run<'a> {
         if self.state.is_none() && !self.record.is_complete_on(self.node.context.host, &self.node.directory) {
             self.receive(key.ok_or(RotationError::NeedsKey)?).await?;
         }
+        if self.state.is_none() && self.record.may_end_with_old_keys(&self.node.name) {
+            let keys = Keys::remaining(self.node.context.host, &self.node.directory, &self.record)?;
+            self.state =
+                Some(NodeState { version: self.record.version, phase: Phase::Done, ..NodeState::new(keys) });
+        }
         match &mut self.state {
             Some(state) if self.record.is_aborted && !state.keys.is_aborted => {
                 state.abort()?;
@@ -148,7 +155,8 @@ impl<'a> Run<'a> {
     /// Fetches the keys, and checks that this node can use them.
     async fn receive(&mut self, key: &CertificateKey) -> Result<(), RotationError> {
         let Self { node, record, client, .. } = self;
-        let state = NodeState::new(transfer::download(client, key).await?);
+        let state =
+            NodeState { version: record.version, ..NodeState::new(transfer::download(client, key).await?) };
         if state.keys.began != record.began {
             return Err(RotationError::NeedsKey);
         }
@@ -257,18 +265,22 @@ impl<'a> Run<'a> {
         }
         etcd_hosts::warn_of_rest(node, record).await;
         published::remove_replaced(node.context, client, record).await?;
+        if !members.workers_with_old_keys.is_empty() {
+            return Ok(RotationOutcome::UnderWay(Progress::of(record, &members)));
+        }
         Record::delete(client).await?;
-        Ok(RotationOutcome::Ended { is_aborted: record.is_aborted })
+        Ok(if record.is_aborted {
+            RotationOutcome::Undone
+        } else {
+            RotationOutcome::Finished(Replacement::of(record))
+        })
     }
 
     /// Warns about the files on this node that the rotation cannot change.
     fn warn_of_other_files(&self) -> Result<(), RotationError> {
         let (context, Some(state)) = (self.node.context, &self.state) else { return Ok(()) };
         for path in self.node.changes(state, state.phase)?.foreign {
-            context.tell(Event::warning(format!(
-                "another CA has signed {}, so it stays as it is",
-                path.display()
-            )));
+            context.tell(foreign_warning(&path));
         }
         old_copies::warn_of_files(context, &self.record);
         Ok(())

@@ -115,6 +115,7 @@ fn announcement(roots: &[Root], members: &Members, etcd_hosts: &[String]) -> Str
     };
     let lines = [
         Some(format!("To be replaced: {}.", titles.join(", "))),
+        (roots != [Root::ServiceAccounts]).then(|| "Each certificate that these CAs have signed for a node gets a new private key.".into()),
         Some(format!("Control-plane nodes: {control_planes}. Worker nodes to visit: {}.", members.workers_behind.len())),
         about_windows(&members.windows_behind),
         api_restarts.map(str::to_owned),

@@ -2,6 +2,7 @@
 //! interrupted run resumes by comparing and rewriting them.
 
 use std::collections::BTreeSet;
+use std::ops::Not;
 use std::path::Path;
 
 use cluster::artifacts::static_pod::Component;
@@ -14,14 +15,17 @@ use super::keys::Keys;
 use super::trial::Baseline;
 use super::{Phase, RotationError};
 
-/// The version of the stored formats: this file, and the record in the cluster.
-pub(super) const VERSION: u32 = 1;
+/// The version of the stored formats: this file, and the record in the cluster. It keeps out the releases that would have
+/// the new CAs sign the old keys.
+pub(super) const VERSION: u32 = 2;
+/// The version of a rotation that such a release has begun. The rotation keeps that version to its end.
+pub(super) const VERSION_WITH_OLD_KEYS: u32 = 1;
 
 /// The content of [`Note::Rotation`].
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct NodeState {
-    version: u32,
+    pub version: u32,
     pub keys: Keys,
     /// The phase that the files have to be in. It is stored before they are written.
     pub phase: Phase,
@@ -29,6 +33,9 @@ pub(super) struct NodeState {
     pub restarts: BTreeSet<Process>,
     /// The failure rates measured before this node began to reject the old keys.
     pub baseline: Option<Baseline>,
+    /// In [`VERSION_WITH_OLD_KEYS`]: this node has since replaced the keys of all its certificates.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub has_new_keys: bool,
 }
 
 /// A process of a control-plane node that reads some files only when it starts.
@@ -62,7 +69,19 @@ impl Process {
 impl NodeState {
     /// A node that has the keys and has changed nothing yet.
     pub fn new(keys: Keys) -> Self {
-        Self { version: VERSION, keys, phase: Phase::Received, restarts: BTreeSet::new(), baseline: None }
+        Self {
+            version: VERSION,
+            keys,
+            phase: Phase::Received,
+            restarts: BTreeSet::new(),
+            baseline: None,
+            has_new_keys: false,
+        }
+    }
+
+    /// Whether this node may have certificates of the new CAs for its old keys.
+    pub fn may_have_old_keys(&self) -> bool {
+        self.version == VERSION_WITH_OLD_KEYS && !self.keys.is_aborted && !self.has_new_keys
     }
 
     /// Reverses the rotation on this node, and resets its phase to at most `trust`.
@@ -95,7 +114,9 @@ pub(super) fn parse<T: DeserializeOwned>(json: &[u8], place: &str) -> Result<T, 
         unreadable(format!("it is damaged at line {}, column {}", e.line(), e.column()))
     };
     match serde_json::from_slice(json).map_err(damaged)? {
-        Versioned { version: VERSION } => serde_json::from_slice(json).map_err(damaged),
+        Versioned { version: VERSION_WITH_OLD_KEYS | VERSION } => {
+            serde_json::from_slice(json).map_err(damaged)
+        }
         Versioned { version } => Err(unreadable(format!("a newer Kubewright wrote it (version {version})"))),
     }
 }

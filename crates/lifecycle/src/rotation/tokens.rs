@@ -1,10 +1,14 @@
-//! The service account tokens that a cluster stores in Secrets.
+//! The service account tokens and bootstrap tokens that a cluster stores in Secrets.
 
 use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use cluster::artifacts::bootstrap_token;
+use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
+use jiff::Timestamp;
+use kubeadm::observed::node_object::created;
 use kubeadm::{Context, Event};
 use serde_json::{Value, json};
 
@@ -56,6 +60,31 @@ pub(super) async fn renew(
         }
     }
     Ok(())
+}
+
+/// Deletes the bootstrap tokens from before a rotation `began`. Earlier backups have them, and each one yields certificates of the new CA.
+pub(super) async fn delete_bootstrap_tokens(
+    context: Context<'_>,
+    client: &Client,
+    began: Timestamp,
+) -> Result<(), ApiError> {
+    let secrets = ObjectPath::collection("v1", "Secret", KUBE_SYSTEM)?;
+    let selector = format!("fieldSelector=type={}", bootstrap_token::SECRET_TYPE);
+    let found = patiently(async || client.list(&secrets, Some(&selector)).await).await?;
+    for secret in found.iter().filter(|secret| is_earlier_bootstrap_token(secret, began)) {
+        let name = secret["metadata"]["name"].as_str().unwrap_or_default();
+        let path = secrets.clone().named(name);
+        patiently(async || client.delete(&path).await).await?;
+        context.say(format!("Deleted {name}, which is from before the rotation; for a new one: kubewright token create --print-join-command"));
+    }
+    Ok(())
+}
+
+/// Whether a Secret is a bootstrap token from before a rotation `began`.
+pub(super) fn is_earlier_bootstrap_token(secret: &Value, began: Timestamp) -> bool {
+    secret["type"] == bootstrap_token::SECRET_TYPE
+        && secret["metadata"]["namespace"] == KUBE_SYSTEM
+        && created(secret).is_none_or(|time| time <= began)
 }
 
 fn lacks_token(secret: &Value) -> bool {
@@ -117,6 +146,21 @@ mod tests {
     fn a_secret_that_an_earlier_run_has_emptied_is_awaited() {
         let (requests, _) = renew_with(&[None, None], Duration::from_secs(600));
         assert_eq!(requests, ["GET secrets/ci", "GET secrets/ci"]);
+    }
+
+    #[test]
+    fn only_bootstrap_tokens_from_before_the_rotation_are_deleted() {
+        let token = |name: &str, time: &str| {
+            let metadata = json!({ "namespace": "kube-system", "name": name, "creationTimestamp": time });
+            json!({ "type": bootstrap_token::SECRET_TYPE, "metadata": metadata })
+        };
+        let items = [token("before", "2026-01-01T00:00:00Z"), token("during", "2026-01-03T00:00:00Z")];
+        let api = Api::reading(move |_, _| (200, json!({ "items": items })));
+        Testbed::new(FakeHost::ready()).run(async |context| {
+            let client = Client::from_kubeconfig(&api.kubeconfig(""), &Default::default()).await.unwrap();
+            delete_bootstrap_tokens(context, &client, "2026-01-02T00:00:00Z".parse().unwrap()).await.unwrap();
+        });
+        assert_eq!(api.requests().split_off(1), ["DELETE secrets/before"]);
     }
 
     #[test]

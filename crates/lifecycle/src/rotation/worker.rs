@@ -1,4 +1,4 @@
-//! `continue` on a worker node: the kubelet gets certificates of the new CA, and trusts this CA alone.
+//! `continue` on a worker node: the kubelet gets new keys with certificates of the new CA, and trusts this CA alone.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use cluster::api::defaults::CA_CERT_PATH;
 use cluster::artifacts::ca_rotation::ANNOTATION;
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath, Poll};
-use host::{Observe, Secret, mutation};
+use host::{Host, Observe, Secret, mutation};
 use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::certificates::signing_request::{self, SigningRequest};
@@ -20,12 +20,13 @@ use kubeadm::observed::certificates::files::load_certificates;
 use kubeadm::observed::certificates::rotation;
 use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::this_node;
-use pki::{Certificate, CertificateRequest, ExtendedUsage, PrivateKey};
+use pki::{Certificate, CertificateRequest, PrivateKey};
 use serde_json::json;
 
-use super::credential::{Credential, Trusted, trust};
+use super::credential::{Credential, Trusted, foreign_warning, trust};
 use super::files::former_root;
 use super::keys::Succession;
+use super::kubelet_keys::{OwnServing, PendingKeys, is_serving};
 use super::new_file::{self, NewFile};
 use super::node::RESTART_TIMEOUT;
 use super::record::{API_TIMEOUT, Record, patiently};
@@ -42,6 +43,7 @@ const SIGNING_INTERVAL: Duration = Duration::from_secs(15);
 pub(super) async fn follow(context: Context<'_>) -> Result<RotationOutcome, RotationError> {
     let host = context.host;
     let name = this_node::name_on_disk(host).ok_or(RotationError::NoNode)?;
+    complete_pairs(host)?;
     let client = kubelet_client(host, None).await?;
     let record = match Record::read(&client).await {
         // Nodes may read the record only during a rotation.
@@ -54,13 +56,17 @@ pub(super) async fn follow(context: Context<'_>) -> Result<RotationOutcome, Rota
     };
     let Some(signed_at) = record.signed_at else { return Ok(RotationOutcome::WorkerWaits) };
     mutation::enter("rotate/worker");
-    let files = changes(context, &client, ca, signed_at).await?;
     let node = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from)?.named(&name);
-    if !files.is_empty() || !record.has_marked(&patiently(async || client.get(&node).await).await?) {
+    let has_followed =
+        record.has_followed(&patiently(async || client.find(&node).await).await?.unwrap_or_default());
+    let replaces_all = record.has_certified_old_keys() && !has_followed;
+    let mut files = changes(context, &client, ca, signed_at, replaces_all).await?;
+    files.extend(own_serving(context, record.began)?);
+    if !files.is_empty() || !has_followed {
         install(context, &files).await?;
         // Written with the new credentials, the annotation also shows that they work.
         let client = kubelet_client(host, None).await?;
-        let patch = json!({ "metadata": { "annotations": { ANNOTATION: record.mark() } } });
+        let patch = json!({ "metadata": { "annotations": { ANNOTATION: record.worker_mark() } } });
         // The kubelet of a machine that has just joined may not have registered its Node yet.
         let mark = async || client.patch_strategic(&node, &patch).await;
         Poll::shared().retry(Deadline::after(API_TIMEOUT), mark).await?;
@@ -80,10 +86,10 @@ async fn catch_up(context: Context<'_>, client: &Client) -> Result<RotationOutco
     };
     let Some(finished) = succession() else { return Ok(RotationOutcome::NotUnderWay) };
     let now = context.clock.now();
-    let files = match changes(context, client, &finished, now).await {
+    let files = match changes(context, client, &finished, now, false).await {
         Err(RotationError::Unverified { .. }) => {
             let aborted = Succession { from: finished.to, to: finished.from, ..finished };
-            changes(context, client, &aborted, now).await?
+            changes(context, client, &aborted, now, false).await?
         }
         files => files?,
     };
@@ -91,9 +97,27 @@ async fn catch_up(context: Context<'_>, client: &Client) -> Result<RotationOutco
     Ok(RotationOutcome::WorkerFollows)
 }
 
+/// Writes the key of a certificate that a killed run has written. Without it, this node could not reach the API server.
+fn complete_pairs(host: &dyn Host) -> Result<(), RotationError> {
+    for credential in Credential::of_kubelet(host)?.iter().filter(|it| !it.has_its_key(host)) {
+        let Some(leaf) = credential.chain.first() else { continue };
+        let key = PendingKeys::of(host).of_certificate(leaf)?;
+        new_file::write(host, key.and_then(|key| credential.key_file(&key)).as_slice())?;
+    }
+    Ok(())
+}
+
+/// Returns the files that replace the kubelet's self-signed certificate.
+fn own_serving(context: Context<'_>, began: Timestamp) -> Result<Vec<NewFile>, RotationError> {
+    let OwnServing { files, foreign } = OwnServing::plan(context.host, began)?;
+    foreign.iter().for_each(|path| context.tell(foreign_warning(path)));
+    Ok(files)
+}
+
 async fn install(context: Context<'_>, files: &[NewFile]) -> Result<(), RotationError> {
     let edits_of_others = own_changes::begin(context).await;
     new_file::write(context.host, files)?;
+    PendingKeys::of(context.host).remove()?;
     context.say("Restarting the kubelet");
     restart_kubelet(Context { reporter: &WithoutProgress(context.reporter), ..context }, RESTART_TIMEOUT)
         .await?;
@@ -103,12 +127,13 @@ async fn install(context: Context<'_>, files: &[NewFile]) -> Result<(), Rotation
 }
 
 /// Verifies the target CA, obtains certificates from it, and returns the files to write. `signed_at` is when that CA
-/// began to sign.
+/// began to sign. With `replaces_all`, certificates of the target CA get new keys too.
 async fn changes(
     context: Context<'_>,
     client: &Client,
     ca: &Succession,
     signed_at: Timestamp,
+    replaces_all: bool,
 ) -> Result<Vec<NewFile>, RotationError> {
     let host: &dyn Observe = context.host;
     let ca_file = client_ca_file(host);
@@ -128,21 +153,22 @@ async fn changes(
     }
     let mut files: Vec<NewFile> = former_root(host, &ca_file, ca)?.into_iter().collect();
     for credential in Credential::of_kubelet(host)? {
-        let mut chain = match credential.chain.first() {
-            Some(leaf) if leaf.is_signed_by(&ca.from) => {
-                vec![request(context, client, ca, signed_at, leaf, &credential.key(host)?).await?]
+        let (mut chain, new_key) = match credential.chain.first() {
+            Some(leaf) if leaf.is_signed_by(&ca.from) || (replaces_all && leaf.is_signed_by(&ca.to)) => {
+                let key = PendingKeys::of(context.host).for_successor(leaf, &ca.to)?;
+                (vec![request(context, client, ca, signed_at, leaf, &key).await?], Some(key))
             }
-            _ => credential.chain.clone(),
+            _ => (credential.chain.clone(), None),
         };
         // Clients such as metrics-server have read the old CA, and do not read another before they restart.
         if let [leaf] = chain.as_slice()
-            && leaf.extended_usages().contains(&ExtendedUsage::ServerAuth)
+            && is_serving(leaf)
             && leaf.is_signed_by(&ca.to)
             && ca.bridge.is_bridge_to(&ca.to)
         {
             chain.push(ca.bridge.clone());
         }
-        files.extend(credential.with(host, &chain, &trusted)?);
+        files.extend(credential.with(host, &chain, new_key.as_ref(), &trusted)?);
     }
     let bundle = trusted.replacing(&existing);
     if bundle != existing {
@@ -167,7 +193,7 @@ async fn request(
     key: &PrivateKey,
 ) -> Result<Certificate, RotationError> {
     const FAILURE: &str = "cannot obtain a certificate of the new CA for the kubelet";
-    let (signer, usage) = if leaf.extended_usages().contains(&ExtendedUsage::ServerAuth) {
+    let (signer, usage) = if is_serving(leaf) {
         ("kubernetes.io/kubelet-serving", "server auth")
     } else {
         ("kubernetes.io/kube-apiserver-client-kubelet", "client auth")
@@ -180,8 +206,12 @@ async fn request(
         let usages = vec!["digital signature", usage];
         let asked = SigningRequest { name, signer, usages, request: &request, context: FAILURE };
         let deadline = Deadline::after(SIGNING_TIMEOUT).told_to(&context.reporter);
-        let issued = signing_request::obtain(client, &asked, deadline).await?;
-        let issued = Certificate::from_pem(&issued).map_err(ChangeError::pki(FAILURE))?;
+        let issued = signing_request::obtain(client, &asked, deadline).await;
+        if let Err(ChangeError::Refused { .. }) = issued {
+            // With the same key, the next run would find the same denied CSR.
+            PendingKeys::of(context.host).remove()?;
+        }
+        let issued = Certificate::from_pem(&issued?).map_err(ChangeError::pki(FAILURE))?;
         if issued.is_signed_by(&ca.to) && issued.matches_key(key) && issued.identity() == leaf.identity() {
             return Ok(issued);
         }

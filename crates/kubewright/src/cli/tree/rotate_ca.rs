@@ -14,7 +14,8 @@ pub const ROTATE_CA: Command = Command::group(
     &[START, CONTINUE, STATUS, FINISH, ABORT],
 )
 .long(
-    r#"Replaces the cluster CA, the front-proxy CA, the etcd CA and the service account key while the cluster runs.
+    r#"Replaces the cluster CA, the front-proxy CA, the etcd CA and the service account key while the cluster runs. The certificates of all
+nodes get new private keys.
 
 Until 'finish', old certificates, kubeconfig files, tokens and join commands keep working, and 'abort' leads back. Each command prints
 what to run next, and on which nodes. If a command is interrupted, run it again.
@@ -61,7 +62,7 @@ const CONTINUE: Command = Command::run(
 .long(
     r#"Takes every step on this node that the other nodes allow, and repairs files that do not fit the rotation.
 
-On a worker node, the kubelet gets certificates of the new CA and restarts. Pods keep running."#,
+On a worker node, the kubelet gets new keys with certificates of the new CA, and restarts. Pods keep running."#,
 );
 
 const STATUS: Command = Command::run(
@@ -91,7 +92,7 @@ const FINISH_FLAGS: &[Flag] = &[
 const FINISH: Command = Command::run(Task::Certs(Certs::RotationFinish), "finish", "Refuse the old keys, and then delete them", &[FINISH_FLAGS, &[YES], EVENT_OUTPUT]).long(
     r#"Restarts CoreDNS and kube-proxy, and lets this control-plane node refuse the old keys for a trial. If its API server rejects a
 client, the command names the client, and the old keys are accepted again. When all control-plane nodes have passed the trial, the
-old keys are deleted. That cannot be undone.
+old keys are deleted, and with the cluster CA also the bootstrap tokens from before the rotation. That cannot be undone.
 
 Run it on all control-plane nodes at the same time, so that they finish or roll back together."#,
 );

@@ -9,6 +9,7 @@ mod kubelet_serving;
 mod renew;
 pub mod requests;
 mod rotate_ca;
+pub(super) mod rotation_summary;
 mod signer_manifest;
 
 use std::path::PathBuf;

@@ -11,6 +11,7 @@ use lifecycle::rotation::{
 use pki::CertificateKey;
 use serde_json::{Value, json};
 
+use super::rotation_summary::{CERTIFIED_OLD_KEYS, RotationSummary};
 use crate::cli::names;
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
@@ -106,14 +107,14 @@ fn report(
             report["certificateKey"] = key.map_or(Value::Null, Value::from);
             ("under-way", next_step(&progress, key))
         }
-        RotationOutcome::Ended { is_aborted: true } => {
+        RotationOutcome::Undone => {
             ("aborted", "The rotation is undone. The cluster trusts its old keys alone.\n".into())
         }
-        RotationOutcome::Ended { is_aborted: false } => {
+        RotationOutcome::Finished(replacement) => {
             lifecycle::backup::hasten(command.context);
-            let text = "The rotation is finished, and the old keys are deleted.\n\
-                        Take a new snapshot of etcd: keys that were backed up before are of no use any more.\n";
-            ("finished", command.close(ClosingCheck::without_comparison(Completion::Now), text.into())?)
+            let summary = RotationSummary::new(replacement, None);
+            summary.add_to(&mut report);
+            ("finished", command.close(ClosingCheck::without_comparison(Completion::Now), summary.text())?)
         }
         RotationOutcome::WorkerFollows => {
             ("followed", "This node is ready for the end of the rotation.\n".into())
@@ -156,7 +157,7 @@ fn next_step(progress: &Progress, key: Option<&str>) -> String {
 
 fn status_text(progress: &Progress, dependents: &Dependents) -> String {
     let Progress { began, is_aborted, workers, workers_behind, .. } = progress;
-    let roots: Vec<&str> = progress.roots.iter().map(|root| root.title()).collect();
+    let roots: Vec<&str> = progress.replacement.roots.iter().map(|root| root.title()).collect();
     let row = |NodeProgress { name, phase }: &NodeProgress| match phase {
         Some(phase) => format!("{}\t{phase}\t{}\n", table::cell(name), phase.describe(*is_aborted)),
         None => format!("{}\t-\tdoes not have the keys\n", table::cell(name)),
@@ -166,10 +167,16 @@ fn status_text(progress: &Progress, dependents: &Dependents) -> String {
         [] => String::new(),
         _ => format!("\n{title}:\n{}", lines.iter().map(|line| format!("  {line}\n")).collect::<String>()),
     };
+    let caveat = progress.replacement.certified_old_keys.then(|| {
+        format!(
+            "{CERTIFIED_OLD_KEYS}. If a key may have been stolen, finish this rotation, and start another.\n"
+        )
+    });
     format!(
-        "Rotation of {}, started {began}{}.\n\n{}\nWorker nodes that are ready: {} of {workers}\n{}{}\n{}",
+        "Rotation of {}, started {began}{}.\n{}\n{}\nWorker nodes that are ready: {} of {workers}\n{}{}\n{}",
         roots.join(", "),
         if *is_aborted { ", aborted" } else { "" },
+        caveat.unwrap_or_default(),
         table::align(&format!("NODE\tPHASE\tSTATE\n{rows}")),
         workers - workers_behind,
         list("`finish` waits for", dependents.blocking()),
@@ -186,7 +193,8 @@ fn status_fields(progress: &Progress, dependents: &Dependents) -> Vec<(&'static 
     let Next { step, nodes } = &progress.next;
     vec![
         ("started", Document::text(progress.began.to_string())),
-        ("roots", Document::texts(progress.roots.iter().map(|root| root.name()))),
+        ("roots", Document::texts(progress.replacement.roots.iter().map(|root| root.name()))),
+        ("certifiedOldKeys", Document::Bool(progress.replacement.certified_old_keys)),
         ("aborted", Document::Bool(progress.is_aborted)),
         ("controlPlanes", Document::List(progress.control_planes.iter().map(node).collect())),
         (
@@ -196,6 +204,7 @@ fn status_fields(progress: &Progress, dependents: &Dependents) -> Vec<(&'static 
         ("workers", Document::texts(&dependents.workers)),
         ("pods", Document::texts(dependents.pods.iter().map(|pod| &pod.name))),
         ("tokenSecrets", Document::texts(dependents.tokens.iter().map(|(name, _)| name))),
+        ("bootstrapTokens", Document::texts(&dependents.bootstrap_tokens)),
         ("copies", Document::texts(&dependents.copies)),
         ("users", Document::texts(&dependents.users)),
     ]

@@ -9,16 +9,16 @@ use fleet::run::HostEvent;
 use host::diagnostic::ExitStatus;
 use host::{Code, Diagnostic, ShellWord};
 use kubeadm::Event;
-use lifecycle::rotation::Root;
-use serde_json::json;
+use lifecycle::rotation::{Replacement, Root};
+use serde_json::{Value, json};
 
 use super::operator::identity;
 use super::story::{show, show_host_event};
 use super::{Command, Failure, Output, connect, file, holder, usage};
 use crate::cli::names;
+use crate::commands::certs::rotation_summary::RotationSummary;
 use crate::render::{self, table};
 
-const ENDED: &str = "No rotation is under way any more. Take a new snapshot of etcd.\n";
 const USAGE: &str =
     "kubewright cluster rotate-ca FILE [start [ROOT...] | continue | status | finish | abort]";
 
@@ -64,20 +64,24 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let end = rotation
         .carry_out(order, &|host, event| show(output, "cluster rotate-ca", host, event))
         .map_err(failed)?;
-    if end == RotationEnd::Ended
+    let file_word = ShellWord::of(&path).to_string();
+    if matches!(end, RotationEnd::Ended(_))
         && let Some(hash) = member(&file, &seen.hosts).and_then(|host| fleet.authority(&host.name))
     {
         identity(command, &path).keep_authority(&hash);
     }
-    if end == RotationEnd::Ended && matches!(order, RotationOrder::Finish(_)) {
+    if let RotationEnd::Ended(replacement) = &end
+        && matches!(order, RotationOrder::Finish(_))
+    {
         let on_event =
             |host: &str, event: HostEvent<'_>| show_host_event(output, "cluster rotate-ca", host, event);
         let first = member(&file, &seen.hosts).map_or("", |host| &host.name);
         // What worked before the rotation's start is not known.
         let checked = fleet.require_function(first, &FormerFunction::default(), &on_event);
-        checked.map_err(|e| command.report_failed(ENDED, json!({ "state": "none" }), failed(e)))?;
+        let (text, fields) = ending(replacement.clone(), &file_word);
+        checked.map_err(|e| command.report_failed(&text, fields, failed(e)))?;
     }
-    report(command, &format!("kubewright cluster rotate-ca {}", ShellWord::of(&path)), end)
+    report(command, &file_word, end)
 }
 
 /// Returns the requested step and its confirmation prompt, or `None` for `status`.
@@ -125,14 +129,25 @@ fn finish_flags(command: &Command<'_>) -> Vec<String> {
     switches.map(|name| format!("--{name}")).chain(trial).collect()
 }
 
-fn report(command: &Command<'_>, again: &str, end: RotationEnd) -> Result<(), Failure> {
-    let (state, text) = match end {
-        RotationEnd::Ended => ("none", ENDED.to_owned()),
+/// The text and the JSON fields that say that no rotation is under way, and what a finished one has replaced.
+fn ending(replacement: Option<Replacement>, file: &str) -> (String, Value) {
+    let (mut text, mut fields) = (String::new(), json!({ "state": "none" }));
+    if let Some(summary) = replacement.map(|it| RotationSummary::new(it, Some(file))) {
+        summary.add_to(&mut fields);
+        text = summary.text();
+    }
+    (text + "No rotation is under way any more.\n", fields)
+}
+
+fn report(command: &Command<'_>, file: &str, end: RotationEnd) -> Result<(), Failure> {
+    let again = format!("kubewright cluster rotate-ca {file}");
+    let (text, mut fields) = match end {
+        RotationEnd::Ended(replacement) => ending(replacement, file),
         RotationEnd::Ready => (
-            "under-way",
             format!(
                 "All nodes are ready. See who still needs the replaced keys, and then finish:\n    {again} status\n    {again} finish\n"
             ),
+            json!({ "state": "under-way" }),
         ),
         RotationEnd::WorkersLeft(nodes) => {
             let message = format!(
@@ -150,6 +165,7 @@ fn report(command: &Command<'_>, again: &str, end: RotationEnd) -> Result<(), Fa
             ));
         }
     };
-    command.report(&text, json!({ "result": "done", "state": state }));
+    fields["result"] = "done".into();
+    command.report(&text, fields);
     Ok(())
 }

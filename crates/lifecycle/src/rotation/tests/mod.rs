@@ -1,6 +1,7 @@
 //! Control-plane nodes in memory, whose files go through the phases. Real processes read such files in the campaign `rotate-ca`.
 
 mod phases;
+mod private_keys;
 mod record;
 mod refusals;
 mod separate_etcd;
@@ -92,7 +93,7 @@ fn keys_for(machine: &FakeHost, roots: &[Root]) -> Result<Keys, RotationError> {
 }
 
 fn lacking(machine: &FakeHost, keys: &Keys, phase: Phase) -> Changes {
-    changes(machine, Path::new(PKI), keys, phase).unwrap()
+    changes(machine, Path::new(PKI), keys, phase, false).unwrap()
 }
 
 /// Writes the first `count` files that a phase needs, and returns the processes that the whole phase must restart.

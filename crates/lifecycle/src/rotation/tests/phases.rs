@@ -171,7 +171,7 @@ fn certificates_that_are_renewed_meanwhile_fit_the_phase() {
     let (renewed, host) = testbed.run(async |context| renew(context, &all).await);
     renewed.unwrap();
     assert_ne!(certificates(&host, "apiserver.crt"), before);
-    let differing = changes(&host, Path::new(PKI), &keys, Phase::Sign).unwrap().files;
+    let differing = changes(&host, Path::new(PKI), &keys, Phase::Sign, false).unwrap().files;
     assert_eq!(differing.iter().map(|file| &file.path).collect::<Vec<_>>(), [] as [&Path; 0]);
 }
 

@@ -36,7 +36,7 @@ fn only_a_valid_self_signed_ca_with_its_key_is_replaced() {
     check(
         |machine| {
             let ((ca, key), (root, root_key)) = (issue_ca("kubernetes", 10), issue_ca("company", 10));
-            put_pair(machine, "ca", &(pki::reissue(&ca, &root, &root_key).unwrap(), key));
+            put_pair(machine, "ca", &(pki::reissue(&ca, ca.public_key(), &root, &root_key).unwrap(), key));
         },
         "it was issued by CN=company",
     );
