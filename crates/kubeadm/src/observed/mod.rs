@@ -11,6 +11,7 @@ pub mod encryption;
 pub mod etcd;
 pub mod evidence;
 pub mod facts;
+pub mod kubelet_proxy;
 pub mod kubelet_service;
 pub mod kubelet_settings;
 pub mod kubewright_release;
