@@ -14,6 +14,7 @@ use thiserror::Error;
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::certificates::existing_kubeconfig::ExistingKubeconfigError;
 use crate::actions::host::system_users::{Owner, UsersError};
+use crate::actions::kubelet::unregistered::Unregistered;
 use crate::actions::packages::error::PackageError;
 use crate::observed::certificates::files::FileFault;
 use crate::observed::etcd::events::EventsEtcdLost;
@@ -103,6 +104,9 @@ pub enum ChangeError {
         "failed while waiting for the kubelet to start: The HTTP call equal to 'curl -sSL {url}' returned {reason}\n"
     )]
     KubeletUnhealthy { url: String, reason: String },
+    /// The kubelet has not registered its Node.
+    #[error(transparent)]
+    Unregistered(#[from] Unregistered),
     /// The kubelet does not start with its new settings.
     #[error("the kubelet does not start with its new settings, so it has the former ones again: {reason}")]
     KubeletSettings { reason: String },
@@ -200,6 +204,7 @@ impl Explain for ChangeError {
             Self::Bundle(e) => e,
             Self::Packages(e) => e,
             Self::Quorum(e) => e,
+            Self::Unregistered(e) => e,
             Self::EventsLost(e) => e,
             _ => return None,
         })
@@ -229,6 +234,7 @@ impl Explain for ChangeError {
             | Self::Etcd(_)
             | Self::Preflight(_)
             | Self::Quorum(_)
+            | Self::Unregistered(_)
             | Self::EventsLost(_)
             | Self::Bundle(_)
             | Self::Packages(_) => self.inner_code(),

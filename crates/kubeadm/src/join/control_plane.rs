@@ -3,7 +3,6 @@
 
 use std::path::{Path, PathBuf};
 
-use cluster::api::endpoint;
 use cluster::api::internal::{Etcd, InitConfiguration, JoinConfiguration, JoinControlPlane};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::patches::Patches;
@@ -22,7 +21,6 @@ use crate::actions::components::change::ComponentChange;
 use crate::actions::etcd::change::EtcdChange;
 use crate::actions::etcd::join_etcd::{CheckEtcd, JoinEtcd};
 use crate::actions::host::change::HostChange;
-use crate::actions::kubelet::change::KubeletChange;
 use crate::change::Change;
 use crate::config::selection::Selection;
 use crate::context::event::Notice;
@@ -215,21 +213,13 @@ impl<'a> ControlPlane<'a> {
 
     /// The steps after the kubelet has its credentials.
     pub fn after_kubelet(&self, join: &JoinConfiguration) -> Vec<Step<Change>> {
+        const MARK: &str = "control-plane-join/mark-control-plane";
         const WAIT: &str = "wait-control-plane";
         let mut steps = if join.dry_run {
             let node = self.config.node_registration.name.clone();
-            let phase = "control-plane-join/mark-control-plane";
-            vec![Step::one(format!("{phase}/node"), phase, Change::say(Notice::WouldMarkControlPlane(node)))]
+            vec![Step::one(format!("{MARK}/node"), MARK, Change::say(Notice::WouldMarkControlPlane(node)))]
         } else {
-            let phase = "control-plane-join/mark-control-plane";
-            let register = Change::Kubelet(KubeletChange::RegisterNode {
-                node: self.config.node_registration.name.clone(),
-                server: endpoint::local_url(&self.config.local_api_endpoint),
-                limit: join.timeouts.control_plane_component_health_check,
-            });
-            let register = Step::one(format!("{phase}/register"), phase, register);
-            let marked = self.with_planner(|planner| under(phase, planner.mark_control_plane()));
-            std::iter::once(register).chain(marked).collect()
+            self.with_planner(|planner| under(MARK, planner.mark_control_plane()))
         };
         let wait = Change::Component(ComponentChange::Healthy {
             manifests: self.layout.manifests.clone(),

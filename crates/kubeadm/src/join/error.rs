@@ -43,6 +43,9 @@ pub enum JoinError {
     Record(#[from] RecordError),
     #[error("{}", task(.phase))]
     Change { phase: &'static str, step: String, source: ChangeError },
+    /// An earlier `join` has finished, but the cluster has no Node for this host.
+    #[error("this host has joined earlier, but the cluster has no Node for it")]
+    NoNode(#[source] ChangeError),
     /// The CA certificate on this host belongs to another cluster.
     #[error("{path} is not the CA certificate of the cluster that you join")]
     ForeignAuthority { path: PathBuf },
@@ -124,7 +127,7 @@ impl Explain for JoinError {
             Self::Unrendered { source, .. } => source,
             Self::Host(e) => e,
             Self::Windows(e) => e,
-            Self::Change { source, .. } => source,
+            Self::Change { source, .. } | Self::NoNode(source) => source,
             _ => return None,
         })
     }
@@ -157,6 +160,7 @@ impl Explain for JoinError {
             | Self::Artifacts(_)
             | Self::Host(_)
             | Self::Change { .. }
+            | Self::NoNode(_)
             | Self::NotReady(_)
             | Self::Windows(_)
             | Self::Unrendered { .. } => self.inner_code(),

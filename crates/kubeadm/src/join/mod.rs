@@ -40,6 +40,7 @@ use crate::actions::act::{DryRun, Executor};
 use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::former_control_plane;
+use crate::actions::kubelet::registration;
 use crate::actions::rehearsal;
 use crate::change::{Change, Run, forge_for};
 use crate::config::selection::Selection;
@@ -127,6 +128,7 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
         Position::Fresh
     };
     if position == Position::Finished {
+        registration::confirm(context).await.map_err(JoinError::NoNode)?;
         return Ok(JoinReport::AlreadyDone);
     }
     let Prepared { plan, keys, report, timers, notes } = join.prepare(&position).await?;

@@ -76,6 +76,12 @@ impl JoinInputs<'_> {
     fn has_local_mode(&self) -> bool {
         !self.cluster.is_switched_off(CONTROL_PLANE_KUBELET_LOCAL_MODE)
     }
+
+    /// The URL of this node's own API server, if its kubelet uses that.
+    fn local_server(&self, config: &JoinConfiguration) -> Option<String> {
+        let node = config.control_plane.as_ref().filter(|_| self.has_local_mode())?;
+        Some(endpoint::local_url(&node.local_api_endpoint))
+    }
 }
 
 /// Plans the join of a worker node.
@@ -144,11 +150,7 @@ fn kubelet_start(config: &JoinConfiguration, inputs: &JoinInputs<'_>) -> Vec<Ste
         client: inputs.client.clone(),
         directory: inputs.kubelet.certificate_directory.clone(),
         // A kubelet must not be newer than its API server. With the local API server, that always holds.
-        server: config
-            .control_plane
-            .as_ref()
-            .filter(|_| inputs.has_local_mode())
-            .map(|node| endpoint::local_url(&node.local_api_endpoint)),
+        server: inputs.local_server(config),
         kubeconfig: KUBELET_KUBECONFIG.into(),
         limit: config.timeouts.tls_bootstrap,
     })));
@@ -207,6 +209,19 @@ fn wait(config: &JoinConfiguration, inputs: &JoinInputs<'_>) -> Option<Step<Chan
         // A killed run of kubeadm may have left this file.
         Change::Host(HostChange::RemoveFile { path: BOOTSTRAP_KUBECONFIG.into() }),
     ];
+    let (node, timeouts) = (inputs.node.to_owned(), &config.timeouts);
+    let mut limit = timeouts.tls_bootstrap;
+    if let Some(server) = inputs.local_server(config) {
+        changes.push(Change::Kubelet(KubeletChange::RegisterNode {
+            node: node.clone(),
+            server,
+            limit: timeouts.control_plane_component_health_check,
+        }));
+        // The API server has had its time to start.
+        limit = timeouts.kubernetes_api_call;
+    }
+    let is_started_here = inputs.selection.includes("kubelet-start");
+    changes.push(Change::Kubelet(KubeletChange::Registered { node, is_started_here, limit }));
     changes.extend(runtime_annotation(
         inputs.cluster,
         &config.node_registration,

@@ -37,6 +37,9 @@ const FATAL: [&str; 8] = [
     "flag provided but not defined",
     "invalid value",
 ];
+/// Markers of the kubelet's log lines that say why it does not reach the API server, the best first. If packets are dropped, the
+/// request for the Lease fails long before the registration does.
+const UNREGISTERED: [&str; 2] = ["Unable to register node", "Failed to ensure lease"];
 /// At most this many characters of a line are shown.
 const LONGEST: usize = 400;
 /// At most this many bytes are read from the end of a log.
@@ -131,11 +134,22 @@ fn of_kubelet(host: &dyn Observe) -> Option<String> {
 
 /// The most informative of the kubelet's last log lines.
 pub(crate) fn last_of_kubelet(host: &dyn Observe) -> Option<String> {
-    let log = match host.windows() {
-        Some(_) => tail(host, Path::new(WINDOWS_KUBELET_LOG))?,
-        None => host.query(Query::Journal("kubelet")).ok()?.stdout,
-    };
-    telling(&log.lines().collect::<Vec<_>>())
+    telling(&kubelet_log(host)?.lines().collect::<Vec<_>>())
+}
+
+/// The kubelet's last log line on why it has not registered. Most of its other errors only follow from that.
+pub(crate) fn registration_failure(host: &dyn Observe) -> Option<String> {
+    let log = kubelet_log(host)?;
+    let lines: Vec<&str> = log.lines().collect();
+    let marked = UNREGISTERED.iter().find_map(|mark| lines.iter().rfind(|line| line.contains(mark)));
+    marked.map(|line| readable(line)).or_else(|| telling(&lines))
+}
+
+fn kubelet_log(host: &dyn Observe) -> Option<String> {
+    match host.windows() {
+        Some(_) => tail(host, Path::new(WINDOWS_KUBELET_LOG)),
+        None => Some(host.query(Query::Journal("kubelet")).ok()?.stdout),
+    }
 }
 
 /// The last line that says why a program exited, or else the last error, or else the last line.

@@ -37,6 +37,8 @@ pub struct KubeletSettings {
     pub cluster_dns: Vec<IpAddr>,
     /// The DNS domain of the cluster, if it is set.
     pub cluster_domain: Option<String>,
+    /// Whether the kubelet creates its Node. Otherwise the administrator does.
+    pub registers_node: bool,
 }
 
 impl KubeletSettings {
@@ -73,6 +75,7 @@ impl KubeletSettings {
             node_ip: flag("node-ip"),
             cluster_dns: cluster_dns(flag("cluster-dns").as_deref(), &config),
             cluster_domain: flag("cluster-domain").or_else(|| text("clusterDomain")),
+            registers_node: flag("register-node").map_or(config["registerNode"] != false, |it| it != "false"),
         }
     }
 }

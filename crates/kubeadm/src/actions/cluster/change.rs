@@ -146,7 +146,7 @@ impl Act for ClusterChange {
                     Mark::Runtime { kubeconfig: Some(path), .. } => run.api.open(host, path, None).await?,
                     _ => run.api.administrator(host).await?,
                 };
-                return mark::perform(&client, wanted, run.deadline()).await;
+                return mark::perform(host, &client, wanted, run.deadline()).await;
             }
             Self::BootstrapTokens(wanted) => return make_tokens(run, wanted).await,
             _ => {}

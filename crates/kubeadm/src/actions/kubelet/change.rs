@@ -1,16 +1,17 @@
 //! Changes of the kubelet, and waiting for it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::api::internal::ApiEndpoint;
+use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use host::Observe;
 use host::service::ServiceAction;
+use jiff::Timestamp;
 
 use super::new_settings::{self, NewSettings};
-use super::registration::{self, Registration};
 use super::tls_bootstrap::{self, TlsBootstrap};
-use super::{kubelet_credential, service, windows};
+use super::{kubelet_credential, registration, service, windows};
 use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::components::health;
 use crate::actions::error::ChangeError;
@@ -56,6 +57,13 @@ pub enum KubeletChange {
         /// The timeout for the API server to respond.
         limit: Duration,
     },
+    /// Waits until a joining node's kubelet has registered its Node.
+    Registered {
+        node: String,
+        /// This run has started the kubelet. Otherwise, all its reports since it has its kubeconfig count.
+        is_started_here: bool,
+        limit: Duration,
+    },
     /// Points the kubelet of a control-plane node to the local API server.
     LocalServer {
         kubeconfig: PathBuf,
@@ -86,7 +94,7 @@ impl Act for KubeletChange {
             Self::Service(ServiceAction::Stop) => Some(Touch::new("stop", "kubelet")),
             Self::Service(_) | Self::Prove(_) => Some(Touch::new("start", "kubelet")),
             Self::DefineService => Some(Touch::new("define", "kubelet")),
-            Self::Healthy { .. } | Self::Bootstrapped { .. } => None,
+            Self::Healthy { .. } | Self::Bootstrapped { .. } | Self::Registered { .. } => None,
             Self::TlsBootstrap(wanted) => {
                 Some(Touch::new("bootstrap", wanted.kubeconfig.display().to_string()))
             }
@@ -119,7 +127,7 @@ impl Act for KubeletChange {
             Self::LocalServer { kubeconfig, from, local } => {
                 kubelet_credential::use_local_server(context.host, kubeconfig, from, local)?;
             }
-            Self::TlsBootstrap(_) | Self::RegisterNode { .. } | Self::RotatingCredential { .. } => {}
+            Self::TlsBootstrap(_) | Self::RegisterNode { .. } | Self::Registered { .. } | Self::RotatingCredential { .. } => {}
         }
         Ok(())
     }
@@ -147,8 +155,12 @@ impl Act for KubeletChange {
             }
             Self::RegisterNode { node, server, limit } => {
                 let local = run.api.client_of(host, server).await?;
-                let found = registration::observe(&local, node, run.deadline_after(*limit)).await?;
-                found == Registration::Awaited
+                registration::is_backing_off(&local, node, run.deadline_after(*limit)).await
+            }
+            Self::Registered { node, is_started_here, limit } => {
+                let written = host.modified(Path::new(KUBELET_KUBECONFIG)).filter(|_| !is_started_here);
+                let since = written.and_then(|time| Timestamp::try_from(time).ok());
+                return registration::wait(context, node, since.unwrap_or(run.kubelet_started), *limit).await;
             }
             Self::LocalServer { kubeconfig, from, local } => {
                 kubelet_credential::use_local_server(host, kubeconfig, from, local)?

@@ -8,4 +8,5 @@ pub mod new_settings;
 pub(crate) mod registration;
 pub mod service;
 pub mod tls_bootstrap;
+pub mod unregistered;
 pub mod windows;

@@ -5,9 +5,11 @@ use std::path::PathBuf;
 use cluster::api::internal::Taint;
 use cluster::artifacts::node::{CRI_SOCKET_ANNOTATION, mark_control_plane_patch};
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Patience, Poll};
+use host::Observe;
 use serde_json::{Value, json};
 
 use crate::actions::error::ChangeError;
+use crate::actions::kubelet::unregistered::Unregistered;
 
 /// A change to a Node's labels, taints or annotations.
 #[derive(Clone, Debug)]
@@ -35,6 +37,7 @@ pub enum Mark {
 
 /// Waits until the node is registered, then patches it.
 pub(crate) async fn perform(
+    host: &dyn Observe,
     client: &Client,
     mark: &MarkNode,
     deadline: Deadline<'_>,
@@ -53,6 +56,7 @@ pub(crate) async fn perform(
                 }
             }
             Ok(_) => None,
+            Err(e) if e.is_not_found() => None,
             Err(e) => Some(e),
         };
         let unregistered = || format!("node {} is not registered yet", mark.node);
@@ -62,10 +66,7 @@ pub(crate) async fn perform(
                 Some(source) => {
                     ChangeError::Api { context: format!("error patching Node {:?}", mark.node), source }
                 }
-                None => ChangeError::Deadline {
-                    what: format!("the registration of node {:?} by its kubelet", mark.node),
-                    limit: deadline.limit(),
-                },
+                None => Unregistered::observe(host, &mark.node, client.server(), deadline.limit()).into(),
             });
         }
     }

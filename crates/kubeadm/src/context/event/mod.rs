@@ -364,17 +364,24 @@ pub struct Warning {
     pub letter: char,
     /// The source location in kubeadm's log line.
     pub source: &'static str,
+    /// The warning names work of this command that was not done, so the command does not end with status 0.
+    pub is_unfinished: bool,
 }
 
 impl Warning {
     /// Creates a warning that kubeadm does not have.
     pub fn new(message: impl Into<String>) -> Self {
-        Self { prefix: WarningPrefix::None, message: message.into(), letter: 'W', source: "kubewright:0" }
+        Self { prefix: WarningPrefix::None, message: message.into(), letter: 'W', source: "kubewright:0", is_unfinished: false }
     }
 
     /// Sets the source location, for a warning that kubeadm also prints.
     pub fn at(self, source: &'static str) -> Self {
         Self { source, ..self }
+    }
+
+    /// Marks the warning as one about work that the command has left undone.
+    pub fn unfinished(self) -> Self {
+        Self { is_unfinished: true, ..self }
     }
 
     /// Sets one of kubeadm's prefixes.
@@ -395,6 +402,7 @@ impl From<cluster::api::Warning> for Event {
             source: warning.code.source(),
             prefix: warning.code.prefix(),
             message: warning.text,
+            is_unfinished: false,
         })
     }
 }
@@ -421,6 +429,11 @@ impl Event {
     /// Creates a warning that kubeadm does not have, without a prefix.
     pub fn warning(message: impl Into<String>) -> Self {
         Warning::new(message).into()
+    }
+
+    /// Like [`Self::warning`], for work that the command leaves undone. The command continues, but does not end with status 0.
+    pub fn unfinished(message: impl Into<String>) -> Self {
+        Warning::new(message).unfinished().into()
     }
 
     pub fn detail(level: u8, message: impl Into<String>) -> Self {
