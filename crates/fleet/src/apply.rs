@@ -136,7 +136,7 @@ impl Fleet<'_> {
     /// endpoint once all API servers have it.
     pub(crate) fn add_endpoint(&self, node: &Connection) -> Result<(), FleetError> {
         let address = self.file.endpoint_address().unwrap_or_default();
-        node.ask(&["endpoint", "set", &address], &[]).map(drop)
+        node.operate(&["endpoint", "set", &address], &[], |_| {}).map(drop)
     }
 
     /// Switches the node to the endpoint of the cluster file, and checks the result.
@@ -260,8 +260,10 @@ impl Fleet<'_> {
         let words = ["init", "phase", "upload-config", "all", "--config", "/dev/stdin"];
         member.ask(&words, config.as_bytes())?;
         if concerns_dns {
-            member
-                .ask(&["init", "phase", "addon", "coredns", "--config", "/dev/stdin"], config.as_bytes())?;
+            site.operate(
+                &["init", "phase", "addon", "coredns", "--config", "/dev/stdin"],
+                config.as_bytes(),
+            )?;
             // That phase restores the stock limits, at which the CoreDNS of a large cluster is killed.
             if !self.file.addons.is_empty() {
                 member.query(&SizeAddons(self.file.addon_sizes()))?;

@@ -156,8 +156,9 @@ impl Connection {
         let mut on_line =
             |line: &str| output.read(line).map(|it| adviser.fit_event(it)).iter().for_each(&event);
         match self.transport.operate(words, input, silence_timeout, &mut on_line)? {
-            None => Ok(output.report),
-            Some(said) => Err(output.into_error(adviser, said)),
+            // The caller does the rest of an unfinished operation. What it cannot do has been an event.
+            Some(said) if output.report["result"] != "unfinished" => Err(output.into_error(adviser, said)),
+            _ => Ok(output.report),
         }
     }
 }

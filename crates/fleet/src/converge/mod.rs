@@ -225,7 +225,9 @@ impl<O: Operator> Convergence<'_, O> {
     fn renew_units(&self, fleet: &Fleet<'_>, seen: &FleetState) {
         if let Err(error) = fleet.renew_units(seen) {
             let reason = Diagnostic::of(&error).one_line();
-            self.warn([format!("timers still run an older release of Kubewright: {reason}")]);
+            self.context.tell(Event::unfinished(format!(
+                "timers still run an older release of Kubewright: {reason}"
+            )));
         }
     }
 

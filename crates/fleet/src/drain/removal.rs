@@ -30,7 +30,7 @@ impl Fleet<'_> {
             let message = format!(
                 "the host is not completely cleaned, because its container runtime does not start: {error}"
             );
-            site.warn(&message);
+            (site.event)(&json!({ "event": "warning", "message": message, "unfinished": true }));
         }
         self.release(site)?;
         member.ask(&["node", "remove", node, "--stopped"], &[]).map(drop)

@@ -92,6 +92,7 @@ fn held_note() -> Note {
             "start them in the practice cluster, then apply the file: kubectl {}",
             WorkloadHold::release_arguments()
         ),
+        is_advice: false,
     }
 }
 
@@ -244,6 +245,7 @@ fn kubectl_note(entry: &str, id: &ObjectId, KubectlFields { names, removal }: Ku
         format!("lacks fields of {id} that kubectl apply has set, and that stay: {}", names.join(", ")),
         format!("add them to the manifest, or remove them: {command}"),
     )
+    .advice()
 }
 
 /// What applying an object changes, as far as its dry run shows.

@@ -154,7 +154,7 @@ fn skipped_hooks_note(Release { name, namespace }: Release<'_>, hooks: &[Value])
             name,
             format!("has failed to install, and its upgrade does not run the hooks of an installation: {}", skipped.join(", ")),
             format!("if they must run, and the release holds no data yet, delete it and apply the file: helm uninstall --namespace {namespace} {name}"),
-        )
+        ).advice()
     })
 }
 
@@ -164,6 +164,7 @@ fn failed_upgrade_note(Release { name, namespace }: Release<'_>, base: u64) -> N
         "keeps the fields that its failed upgrade has added to objects, also if the chart drops them".into(),
         format!("to remove them, first run: helm rollback --namespace {namespace} {name} {base}"),
     )
+    .advice()
 }
 
 /// How the next revision of a release differs from the present one.

@@ -127,10 +127,16 @@ impl<'a> Dropped<'a> {
                 "to remove them, {absent}; to keep them without this note: kubectl annotate KIND NAME {}-",
                 CREATED.0
             );
-            notes.push(note(
-                format!("keeps what may hold data or belongs to the Pod network: {}", protected.join(", ")),
-                help,
-            ));
+            notes.push(
+                note(
+                    format!(
+                        "keeps what may hold data or belongs to the Pod network: {}",
+                        protected.join(", ")
+                    ),
+                    help,
+                )
+                .advice(),
+            );
         }
         if let Some((_, ReleaseFate::Kept(id, fate))) = &self.release {
             let (reason, help) = match fate {
@@ -145,7 +151,8 @@ impl<'a> Dropped<'a> {
                 }
                 _ => (format!("somebody else has replaced {id}"), "uninstall the release with helm".into()),
             };
-            notes.push(note(format!("keeps its release, because {reason}"), help));
+            let is_advice = matches!(fate, ObjectFate::Protected(_));
+            notes.push(Note { is_advice, ..note(format!("keeps its release, because {reason}"), help) });
         }
         notes
     }

@@ -112,7 +112,7 @@ fn fault(entry: &str, message: String) -> Fault {
 
 /// A note in the plan about an entry.
 fn note(entry: &str, message: String, help: String) -> Note {
-    Note { host: None, field: format!("manifests.{entry}"), message, help }
+    Note::new(None, &format!("manifests.{entry}"), message, help)
 }
 
 #[cfg(test)]

@@ -118,7 +118,8 @@ impl Moves {
                 field: "internalAddress".into(),
                 message: format!("these have a former address: {}", plan.of_others.join(", ")),
                 help: "change them yourself, and also DNS, load balancers, firewalls, and the kubeconfigs on other machines".into(),
-            })
+            is_advice: true,
+})
         };
         Plan {
             steps: self.nodes.iter().map(step).collect(),

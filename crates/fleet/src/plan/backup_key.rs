@@ -37,7 +37,8 @@ impl Plan {
             help: "only changes of the backups, new control-plane nodes and restores need this file; get it then from whoever \
                    has set up the backups"
                 .into(),
-        }));
+        is_advice: true,
+}));
         self.other_key = other_key(backup, seen);
         Ok(self)
     }
@@ -68,6 +69,7 @@ fn other_key(backup: &Backup, seen: &FleetState) -> Option<Note> {
         field: KEY.into(),
         message: format!("{message} {KEY_CHANGE_CONSEQUENCES}"),
         help: format!("to keep the key of existing backups, answer no, and put that key into {path}"),
+        is_advice: true,
     })
 }
 

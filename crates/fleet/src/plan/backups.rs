@@ -38,6 +38,7 @@ pub fn other_cluster(file: &ClusterFile, running: Option<&str>) -> Option<Note> 
             "to restore the former cluster: kubewright cluster restore FILE. If it is no longer needed, delete {UID} and {NEW_UIDS} \
              from the file, and run: kubewright cluster apply FILE"
         ),
+        is_advice: true,
     })
 }
 
@@ -56,7 +57,8 @@ impl Plan {
                 help: "if the original is gone for good: kubewright cluster apply FILE --take-over. If both are to live, give \
                        this one another target"
                     .into(),
-            });
+            is_advice: false,
+});
         }
         self
     }

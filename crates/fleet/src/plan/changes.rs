@@ -30,6 +30,22 @@ pub struct Note {
     pub message: String,
     /// How to make the change.
     pub help: String,
+    /// The note only informs: nothing has to be done before the cluster counts as what the file says.
+    #[serde(default, rename = "isAdvice")]
+    pub is_advice: bool,
+}
+
+impl Note {
+    /// A note on a change that is not made.
+    pub fn new(host: Option<&str>, field: &str, message: impl Into<String>, help: impl Into<String>) -> Self {
+        let (host, field) = (host.map(str::to_owned), field.to_owned());
+        Self { host, field, message: message.into(), help: help.into(), is_advice: false }
+    }
+
+    /// Marks the note as one that only informs.
+    pub fn advice(self) -> Self {
+        Self { is_advice: true, ..self }
+    }
 }
 
 /// The steps and notes that result from changed fields.
@@ -41,8 +57,12 @@ pub(super) struct Consequences {
 
 impl Consequences {
     pub(super) fn note(&mut self, host: Option<&HostSpec>, field: &str, message: String, help: &str) {
-        let host = host.map(|host| host.name.clone());
-        self.notes.push(Note { host, field: field.into(), message, help: help.into() });
+        self.notes.push(Note::new(host.map(|host| host.name.as_str()), field, message, help));
+    }
+
+    /// Adds a note that only informs.
+    pub(super) fn advise(&mut self, host: Option<&HostSpec>, field: &str, message: String, help: &str) {
+        self.notes.push(Note::new(host.map(|host| host.name.as_str()), field, message, help).advice());
     }
 
     /// Adds a step, unless it would change nothing.
@@ -219,7 +239,7 @@ impl Consequences {
         let former = seen.cluster.remembered.keys().filter(|field| field.starts_with(ADDON_FIELDS));
         for field in former.filter(|field| !wanted.contains_key(*field)) {
             let help = "none is needed: from now on, the file leaves this size to you";
-            this.note(None, field, "stays as it is (the file no longer has it)".into(), help);
+            this.advise(None, field, "stays as it is (the file no longer has it)".into(), help);
         }
         this
     }
@@ -275,7 +295,7 @@ impl Consequences {
         let (former, plugin) = (seen.cluster.remembered.get(NETWORK), seen.cluster.plugin.as_deref());
         let Some(found) = &file.network else {
             if let Some(plugin) = plugin.filter(|_| former.is_some_and(|former| !former.is_empty())) {
-                self.note(
+                self.advise(
                     None,
                     NETWORK,
                     stays(Some(plugin), None),

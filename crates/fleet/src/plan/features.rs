@@ -33,7 +33,7 @@ impl Consequences {
         this.step(host, Action::SetHttpProxy, Kind::File, &changes.http_proxy);
         if changes.http_proxy.iter().any(|file| file.name == STORED && file.from.is_none()) {
             let message = "will be used for all servers that have a host name, also your own registries, mirrors and S3 servers, and those that receive alerts";
-            this.note(
+            this.advise(
                 Some(host),
                 "httpProxy",
                 message.into(),
@@ -41,7 +41,7 @@ impl Consequences {
             );
         }
         if let Some((reason, help)) = changes.http_proxy_exemption.map(RuntimeExemption::explanation) {
-            this.note(Some(host), "httpProxy", format!("is not used for images here: {reason}"), help);
+            this.advise(Some(host), "httpProxy", format!("is not used for images here: {reason}"), help);
         }
         this.step(host, Action::SetRegistries, Kind::File, &changes.registries);
         this.step(host, Action::PlaceFiles, Kind::File, &changes.files);
@@ -49,7 +49,7 @@ impl Consequences {
         this.step(host, Action::ScheduleBackups, Kind::Setting, &changes.backups);
         if changes.ignores_registries {
             let message = "are for containerd, and this node has another runtime".into();
-            this.note(Some(host), "registries", message, "give that runtime its mirrors yourself");
+            this.advise(Some(host), "registries", message, "give that runtime its mirrors yourself");
         }
         this
     }

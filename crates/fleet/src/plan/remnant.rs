@@ -85,7 +85,7 @@ impl<'a> Remnant<'a> {
                 "find the cause on a control-plane node: kubewright etcd status".to_owned(),
             ),
         };
-        Some(Note { host: Some(host.name.clone()), field: "state".into(), message, help })
+        Some(Note::new(Some(&host.name), "state", message, help))
     }
 }
 

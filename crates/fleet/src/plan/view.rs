@@ -360,7 +360,8 @@ impl<'a> View<'a> {
             message: "has an IPv6 range, but this host was prepared without IPv6 forwarding".into(),
             help: "on the host, run `kubewright node prepare --ipv6` with its former flags, or set net.ipv6.conf.all.forwarding=1 permanently"
                 .into(),
-        })
+        is_advice: true,
+})
     }
 
     /// Returns the step that updates the labels and taints of an existing node.

@@ -113,7 +113,7 @@ pub(crate) fn plan(operation: &'static str, certificates: &str) -> Plan<Change> 
     }
 }
 
-/// Runs the plan for the timers. A failed step is only a warning, because the node works without them.
+/// Runs the plan for the timers. A failed step does not stop the run, because the node works without them.
 pub(crate) async fn set_up(
     context: Context<'_>,
     run: &Run<'_>,
@@ -128,7 +128,7 @@ pub(crate) async fn set_up(
             let warning = Warning::new(format!(
                 "certificates are not renewed automatically: {reason}. When the cause is fixed: kubewright certs renew schedule"
             ));
-            context.tell(warning.prefixed(WarningPrefix::Phase("control-plane")).into());
+            context.tell(warning.unfinished().prefixed(WarningPrefix::Phase("control-plane")).into());
         }
     }
     Ok(())

@@ -110,8 +110,18 @@ impl Service {
 
 /// Whether this process belongs to a unit.
 pub fn is_self(host: &dyn Observe, unit: &str) -> bool {
-    let groups = host.read(Path::new("/proc/self/cgroup")).ok().flatten().unwrap_or_default();
-    is_of_unit(&String::from_utf8_lossy(&groups), unit)
+    is_of_unit(&own_cgroups(host), unit)
+}
+
+/// Whether this process belongs to one of the services that Kubewright installs, such as that of a timer.
+pub fn is_in_own_unit(host: &dyn Observe) -> bool {
+    let is_own = |unit: &str| unit.starts_with("kubewright-") && unit.ends_with(".service");
+    own_cgroups(host).lines().filter_map(|line| line.rsplit('/').next()).any(is_own)
+}
+
+fn own_cgroups(host: &dyn Observe) -> String {
+    String::from_utf8_lossy(&host.read(Path::new("/proc/self/cgroup")).ok().flatten().unwrap_or_default())
+        .into_owned()
 }
 
 /// Whether a process belongs to a unit, given its cgroups as lines of `number:controllers:path`.
@@ -161,6 +171,15 @@ mod tests {
         );
         assert_eq!(service.flag(&["--config", "-c"]), Some("/b"));
         assert!(Service::observe(&host, "docker").is_none());
+    }
+
+    #[test]
+    fn only_the_services_of_kubewright_are_its_own() {
+        let is_own =
+            |path: &str| is_in_own_unit(FakeHost::ready().file("/proc/self/cgroup", format!("0::{path}\n")));
+        assert!(is_own("/system.slice/kubewright-etcd-snapshot.service"));
+        assert!(!is_own("/system.slice/ssh.service"));
+        assert!(!is_own("/kubewright-dev.service/user.slice/session-1.scope"));
     }
 
     #[test]

@@ -244,7 +244,7 @@ impl<'a> Upgrade<'a> {
         if is_whole && let Err(e) = unit::renew(context.host) {
             let reason = Diagnostic::of(&e).one_line();
             let warning = Warning::new(format!("Timers still run the old release of Kubewright: {reason}"));
-            context.tell(warning.prefixed(WarningPrefix::Phase("upgrade")).into());
+            context.tell(warning.unfinished().prefixed(WarningPrefix::Phase("upgrade")).into());
         }
         // The guard is dropped before the lock, so it is stopped while it is still waiting.
         let _guard = if is_whole {

@@ -30,7 +30,7 @@ fn with_new_image(context: Context<'_>, mut present: Value, version: &str) -> Op
     let image = present.pointer_mut(IMAGE)?;
     let former = image.as_str()?.to_owned();
     let Some(new) = with_version(&former, version) else {
-        context.tell(Event::warning(format!(
+        context.tell(Event::unfinished(format!(
             "{KUBE_PROXY_WINDOWS} keeps the image {former}, which has a digest or no version in its tag; name the image \
              for {version} with: kubewright network apply flannel --windows --kube-proxy-image IMAGE"
         )));

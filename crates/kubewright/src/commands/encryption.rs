@@ -46,7 +46,8 @@ pub fn run(command: &Command<'_>, task: Encryption) -> Result<(), Failure> {
                 "\nThe change is not finished. Now run this on {}:\n  kubewright encryption continue\n",
                 nodes.join(", ")
             );
-            (text, json!({ "result": "phase-done", "step": step.name(), "otherNodes": nodes }))
+            command.remaining.add(format!("run on {}: kubewright encryption continue", nodes.join(", ")));
+            (text, json!({ "step": step.name(), "otherNodes": nodes }))
         }
     };
     command.report(&text, report);

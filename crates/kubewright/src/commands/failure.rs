@@ -86,16 +86,18 @@ impl Failure {
 
     /// A failure for invalid input.
     pub fn invalid(code: Code, message: impl Into<String>, help: Option<String>) -> Self {
-        let failure = Self::plain(code, message, help);
-        let exit_status = ExitStatus::Validation as u8;
-        Self { diagnostic: Diagnostic { exit_status, ..failure.diagnostic }, ..failure }
+        Self::plain(code, message, help).with_status(ExitStatus::Validation)
     }
 
     /// A refusal to do something that could destroy data without the user's consent.
     pub fn refused(code: Code, message: impl Into<String>, help: &str) -> Self {
-        let failure = Self::plain(code, message, Some(help.to_owned()));
-        let exit_status = ExitStatus::Unsafe as u8;
-        Self { diagnostic: Diagnostic { exit_status, ..failure.diagnostic }, ..failure }
+        Self::plain(code, message, Some(help.to_owned())).with_status(ExitStatus::Unsafe)
+    }
+
+    /// Sets the exit status.
+    pub fn with_status(mut self, status: ExitStatus) -> Self {
+        self.diagnostic.exit_status = status as u8;
+        self
     }
 
     /// The async runtime could not be started.

@@ -27,6 +27,7 @@ mod network;
 mod node;
 mod pki;
 mod private_cache;
+mod remaining;
 mod reset;
 mod selfhosting;
 mod status;
@@ -49,7 +50,7 @@ use host::watched::WatchedHost;
 use host::{Code, Host, Observe};
 use kubeadm::config::release_choice::Acting;
 use kubeadm::context::question::{Question, confirm};
-use kubeadm::observed::evidence;
+use kubeadm::observed::{evidence, service};
 use kubeadm::{CalledAs, Context, Difference, Reporter};
 use lifecycle::doctor::obstacle;
 use serde_json::{Value, json};
@@ -60,6 +61,7 @@ use crate::env::{Surroundings, SystemClock};
 use crate::render::{self, JsonReporter, TextProgress, TextReporter};
 
 pub use failure::Failure;
+use remaining::{Collector, Remaining};
 
 /// What a command works with.
 pub struct Command<'a> {
@@ -68,6 +70,8 @@ pub struct Command<'a> {
     pub output: Output,
     /// The context that is passed to operations.
     pub context: Context<'a>,
+    /// What the command leaves undone.
+    pub remaining: &'a Remaining,
 }
 
 /// The commands at which kubeadm fails if its output cannot be written. It ignores that error in all others.
@@ -92,9 +96,12 @@ pub fn run(
         Output::Text => &text,
         Output::Json => &json,
     };
+    let remaining = &Remaining::default();
+    let reporter = &Collector { reporter, remaining };
     let command = Command {
         invocation,
         output,
+        remaining,
         context: Context {
             host: host_for(invocation.task, host),
             clock: &SystemClock,
@@ -110,7 +117,15 @@ pub fn run(
     let Err(mut failure) = prepared.and_then(|()| dispatch(&command)) else {
         // The report is the last line of JSON, so these warnings go to standard error.
         Context { reporter: &text, ..command.context }.name_failed_reads();
-        return render::errors::delivered(called_as, RESULTS.contains(&invocation.command.as_slice()));
+        // systemd would take this status of a timer's service for a failure, and nobody else reads it.
+        let ending = remaining.ending(called_as).filter(|_| !service::is_in_own_unit(host));
+        return match (ending, output) {
+            (None, _) => {
+                render::errors::delivered(called_as, RESULTS.contains(&invocation.command.as_slice()))
+            }
+            (Some(ending), Output::Text) => render::errors::failure(called_as, &ending, verbosity),
+            (Some(ending), Output::Json) => ExitCode::from(ending.diagnostic.exit_status),
+        };
     };
     command.context.name_failed_reads_beside(&failure.diagnostic);
     explain_wait(command.context, &mut failure);
@@ -131,7 +146,7 @@ pub fn run(
             if let (Some(report), Value::Object(more)) = (report.as_object_mut(), failure.came_to) {
                 report.extend(more);
             }
-            json.report(report);
+            json.report(remaining.complete(report));
             ExitCode::from(failure.diagnostic.exit_status)
         }
     }
@@ -233,12 +248,14 @@ impl Command<'_> {
         render::print(text);
     }
 
-    /// Reports the result of the operation, as text or as the last line of JSON.
+    /// Reports the result of the operation, as text or as the last line of JSON. Add to `remaining` before.
     pub fn report(&self, text: &str, report: serde_json::Value) {
         self.context.name_failed_reads();
         match self.output {
             Output::Text => render::print(text),
-            Output::Json => JsonReporter::new(&operation(self.invocation)).report(report),
+            Output::Json => {
+                JsonReporter::new(&operation(self.invocation)).report(self.remaining.complete(report))
+            }
         }
     }
 

@@ -52,9 +52,7 @@ pub fn failed(trial: &str, help: &str, reason: &str) -> Failure {
 pub fn not_run(trial: &str, reason: &str) -> Failure {
     let help = "nothing is known yet; remove the cause, or run the command on another control-plane node";
     let message = format!("{trial} could not run: {}", table::cell(reason));
-    let mut failure = Failure::plain(Code("sandbox.not-run"), message, Some(help.into()));
-    failure.diagnostic.exit_status = ExitStatus::Preflight as u8;
-    failure
+    Failure::plain(Code("sandbox.not-run"), message, Some(help.into())).with_status(ExitStatus::Preflight)
 }
 
 /// The lines on what a trial has left open.

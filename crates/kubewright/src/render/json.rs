@@ -87,7 +87,9 @@ fn describe(event: &Event) -> Option<Value> {
             "message": message,
         }),
         // Scripts read the prefix.
-        Event::Warning(warning) => json!({ "event": "warning", "message": warning.reference_text() }),
+        Event::Warning(warning) => {
+            json!({ "event": "warning", "message": warning.reference_text(), "unfinished": warning.is_unfinished })
+        }
         Event::Finding(finding) => json!({
             "event": "finding",
             "check": finding.check.0,

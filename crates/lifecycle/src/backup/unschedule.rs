@@ -73,7 +73,7 @@ async fn resign(context: Context<'_>, had_schedule: bool) {
     if membership::resign(context, &others).await.is_none() {
         if had_schedule {
             let warning = "no API server has taken note, so the cluster still wants backups; run this command again later";
-            context.tell(Event::warning(warning));
+            context.tell(Event::unfinished(warning));
         }
     } else if !others.is_empty() {
         context.say(format!("These nodes still send backups: {}.", others.join(", ")));

@@ -173,7 +173,7 @@ pub async fn create(context: Context<'_>, request: &CreateRequest) -> Result<Cre
         && certificate_timers::prove_renewal(context, &config.cluster.certificates_dir)
             .inspect_err(|e| {
                 let reason = host::Diagnostic::of(e).one_line();
-                context.tell(kubeadm::Event::warning(format!(
+                context.tell(kubeadm::Event::unfinished(format!(
                     "the timer cannot renew the members' certificates: {reason}"
                 )));
             })

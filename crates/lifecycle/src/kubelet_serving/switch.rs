@@ -96,7 +96,7 @@ pub async fn switch(context: Context<'_>, request: &SwitchRequest) -> Result<Vec
         && let Err(e) = certificate_timers::begin_to_approve(context)
     {
         let reason = Diagnostic::of(&e).one_line();
-        context.tell(Event::warning(format!(
+        context.tell(Event::unfinished(format!(
             "later requests of kubelets are not approved automatically: {reason}. Approve them: kubewright certs kubelet-serving approve"
         )));
     }

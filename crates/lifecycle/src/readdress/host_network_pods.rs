@@ -52,7 +52,7 @@ pub(super) async fn restart(
             let path = ObjectPath::collection("v1", "Pod", namespace).map_err(|e| not_restarted(e.into()))?;
             client.delete_at_once(&path.named(name)).await.map_err(not_restarted)?;
         } else if let Some(reason) = obstacle(client, pod).await? {
-            context.tell(Event::warning(format!(
+            context.tell(Event::unfinished(format!(
                 "Pod {namespace}/{name} keeps the former address until you recreate it: {reason}"
             )));
         } else {

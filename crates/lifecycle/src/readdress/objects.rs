@@ -138,7 +138,8 @@ pub(super) async fn follow_host(
     let pods = stale.await.map_err(not_restarted)?;
     host_network_pods::restart(context, client, &name, note, pods).await?;
     if note.relocation.address.is_some() && !becomes_ready(context, client, &name).await {
-        context.tell(Event::warning("the node has moved, but is not ready; to see why: kubewright doctor"));
+        context
+            .tell(Event::unfinished("the node has moved, but is not ready; to see why: kubewright doctor"));
     }
     Ok(())
 }

@@ -24,7 +24,7 @@ pub(crate) async fn perform(
     let installed = look_up(client, deadline).await?;
     let (objects, obstacle) = addon.beside(&installed).map_err(ChangeError::Corefile)?;
     if let Some(reason) = obstacle {
-        context.tell(Event::warning(format!(
+        context.tell(Event::unfinished(format!(
             "CoreDNS stays as it is, because its Corefile cannot be migrated: {reason}"
         )));
     }

@@ -127,7 +127,10 @@ impl Act for KubeletChange {
             Self::LocalServer { kubeconfig, from, local } => {
                 kubelet_credential::use_local_server(context.host, kubeconfig, from, local)?;
             }
-            Self::TlsBootstrap(_) | Self::RegisterNode { .. } | Self::Registered { .. } | Self::RotatingCredential { .. } => {}
+            Self::TlsBootstrap(_)
+            | Self::RegisterNode { .. }
+            | Self::Registered { .. }
+            | Self::RotatingCredential { .. } => {}
         }
         Ok(())
     }

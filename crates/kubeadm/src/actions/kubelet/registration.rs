@@ -92,14 +92,21 @@ pub(crate) async fn confirm(context: Context<'_>) -> Result<(), ChangeError> {
         Ok(None) => wait(context, &node, Timestamp::UNIX_EPOCH, SHORT_TIMEOUT).await,
         Err(e) => {
             let reason = Diagnostic::of(&e).one_line();
-            context.tell(Event::unfinished(format!("it is unknown whether this host is still a node: {reason}")));
+            context.tell(Event::unfinished(format!(
+                "it is unknown whether this host is still a node: {reason}"
+            )));
             Ok(())
         }
     }
 }
 
 /// Watches the Node until the kubelet has reported, or the server ends the watch.
-async fn watch(context: Context<'_>, client: &Client, name: &str, since: Timestamp) -> Result<bool, ApiError> {
+async fn watch(
+    context: Context<'_>,
+    client: &Client,
+    name: &str,
+    since: Timestamp,
+) -> Result<bool, ApiError> {
     let mut changes = client.follow(&node_path(name)?).await?;
     let Some(mut node) = changes.next().await? else { return Ok(false) };
     let lease_path = ObjectPath::collection("coordination.k8s.io/v1", "Lease", NODE_LEASES)?.named(name);

@@ -36,7 +36,9 @@ impl Unregistered {
         let causes = Vec::from_iter(proxy.iter().map(KubeletProxy::message).chain(logged));
         let advice = match (proxy, host.as_windows()) {
             (Some(proxy), _) => proxy.help(),
-            (None, Some(_)) => format!("{}\nFix the cause, and run: Restart-Service kubelet", windows_kubelet::READ_LOG),
+            (None, Some(_)) => {
+                format!("{}\nFix the cause, and run: Restart-Service kubelet", windows_kubelet::READ_LOG)
+            }
             (None, None) => format!("{READ_LOG}\nFix the cause, and run: systemctl restart kubelet"),
         };
         Self {
@@ -82,14 +84,20 @@ mod tests {
                        E0105 \"Eviction manager: failed to get summary stats\"\n";
         host.says("Journal(\"kubelet\")", output(true, journal));
         let observe = |host: &FakeHost| {
-            Diagnostic::of(&Unregistered::observe(host, "w1", "https://10.0.0.1:6443", Duration::from_millis(24_100)))
+            Diagnostic::of(&Unregistered::observe(
+                host,
+                "w1",
+                "https://10.0.0.1:6443",
+                Duration::from_millis(24_100),
+            ))
         };
         assert_eq!(
             observe(&host).one_line(),
             "the kubelet has not registered the Node \"w1\" within 24s: the kubelet logged: \
              E0105 \"Unable to register node with API server\" err=\"Forbidden\""
         );
-        host.unit("kubelet", "/usr/bin/kubelet", "MainPID=7").file("/proc/7/environ", "HTTPS_PROXY=proxy:3128\0");
+        host.unit("kubelet", "/usr/bin/kubelet", "MainPID=7")
+            .file("/proc/7/environ", "HTTPS_PROXY=proxy:3128\0");
         let found = observe(&host);
         assert!(found.one_line().contains("to the HTTP proxy proxy:3128"), "{found:?}");
         assert!(found.help.unwrap().starts_with("add 10.0.0.1 to NO_PROXY"));

@@ -371,7 +371,13 @@ pub struct Warning {
 impl Warning {
     /// Creates a warning that kubeadm does not have.
     pub fn new(message: impl Into<String>) -> Self {
-        Self { prefix: WarningPrefix::None, message: message.into(), letter: 'W', source: "kubewright:0", is_unfinished: false }
+        Self {
+            prefix: WarningPrefix::None,
+            message: message.into(),
+            letter: 'W',
+            source: "kubewright:0",
+            is_unfinished: false,
+        }
     }
 
     /// Sets the source location, for a warning that kubeadm also prints.

@@ -372,7 +372,12 @@ mod tests {
         let Parsed::Run(invocation) = parse(Edition::newest(CalledAs::Kubewright), &words) else {
             panic!("{line}")
         };
-        let command = Command { invocation: &invocation, output: Output::Text, context };
+        let command = Command {
+            invocation: &invocation,
+            output: Output::Text,
+            context,
+            remaining: &Default::default(),
+        };
         Diagnostic::clone(&run(&command, Bundle::Create).unwrap_err().diagnostic)
     }
 

@@ -22,6 +22,11 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     let upkept = wait(renewal::renew_due(command.context, &of_cluster(command)?))?;
     let upkept = upkept.map_err(|e| Failure::of(&e))?;
+    if !upkept.waiting.is_empty() {
+        command
+            .remaining
+            .add(format!("these still use their former certificates: {}", upkept.waiting.join(", ")));
+    }
     let mut failure = match (upkept.failures.first(), upkept.etcd_failures.first()) {
         (Some((name, error)), _) => {
             let mut failure = Failure::of(error);

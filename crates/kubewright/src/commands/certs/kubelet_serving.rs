@@ -52,10 +52,9 @@ pub fn run_switch(command: &Command<'_>, is_signed: bool) -> Result<(), Failure>
     } else {
         ""
     };
-    let mut failure =
+    let failure =
         Failure::plain(Code("certs.serving-unfinished"), message, Some(format!("{help}{on_windows}")));
-    failure.diagnostic.exit_status = ExitStatus::Unfinished as u8;
-    Err(command.report_failed(&text, report, failure))
+    Err(command.report_failed(&text, report, failure.with_status(ExitStatus::Unfinished)))
 }
 
 /// A node's entry in the JSON report.
@@ -99,6 +98,9 @@ pub fn run_approve(command: &Command<'_>) -> Result<(), Failure> {
         names => CsrSelection::Named(names.to_vec()),
     };
     let decided = wait(approve(command.context, kubeconfig, &wanted))?.map_err(|e| Failure::of(&e))?;
+    for request in decided.iter().filter(|request| request.state == RequestState::Pending) {
+        command.remaining.add(format!("the CSR {} is not approved", name_of_others(&request.name)));
+    }
     let text = if decided.is_empty() { "No request is pending.\n" } else { "" };
     command.report(text, json!({ "result": "done" }));
     Ok(())

@@ -39,6 +39,16 @@ fn run(command: &Command<'_>, selection: Selection) -> Result<(), Failure> {
     let aftermath = wait(renew(command.context, &request))?.map_err(|e| Failure::of(&e))?;
     let with =
         |outcome: RenewalOutcome| aftermath.renewals.iter().filter(move |renewal| renewal.outcome == outcome);
+    for renewal in &aftermath.renewals {
+        let reason = match renewal.outcome {
+            RenewalOutcome::External { .. } => "the key of its CA is not on this node",
+            RenewalOutcome::NoSigner { reason } => reason,
+            // Not every node has all certificates.
+            RenewalOutcome::Missing if selection != Selection::All => "it does not exist",
+            RenewalOutcome::Missing | RenewalOutcome::Renewed | RenewalOutcome::Unreadable => continue,
+        };
+        command.remaining.add(format!("{} is not renewed: {reason}", renewal.name));
+    }
     let is_changed = with(RenewalOutcome::Renewed).next().is_some();
     let unreadable: Vec<_> = with(RenewalOutcome::Unreadable).map(|renewal| renewal.name).collect();
     let (text, mut report) =

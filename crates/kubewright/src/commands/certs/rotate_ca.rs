@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::rotation_summary::{CERTIFIED_OLD_KEYS, RotationSummary};
 use crate::cli::names;
+use crate::cli::task::{Certs, Task};
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
 use crate::render::{self, document::Document, table};
@@ -105,6 +106,10 @@ fn report(
             }
             report["next"] = json!({ "step": progress.next.step.name(), "nodes": progress.next.nodes });
             report["certificateKey"] = key.map_or(Value::Null, Value::from);
+            // The other commands are single steps, but `finish` stands for the end of the rotation.
+            if matches!(command.invocation.task, Task::Certs(Certs::RotationFinish)) {
+                command.remaining.add(format!("the rotation is still under way; see: {COMMAND} status"));
+            }
             ("under-way", next_step(&progress, key))
         }
         RotationOutcome::Undone => {
@@ -126,6 +131,9 @@ fn report(
             ),
         ),
     };
+    if state == "waiting" {
+        command.remaining.add("this node has not followed the rotation; run the same command again later");
+    }
     report["state"] = state.into();
     command.report(&text, report);
     Ok(())

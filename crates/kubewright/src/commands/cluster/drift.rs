@@ -68,6 +68,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         }
         Choice::Revert => {
             revert(&fleet, &seen, &taken_back(&plan.edits, &only)).map_err(failed)?;
+            if !note.is_empty() {
+                command.remaining.add("the changes that the note names are not undone");
+            }
             match (only.is_empty(), note.is_empty()) {
                 (true, true) => "All changes are undone.\n".into(),
                 (false, true) => "The listed changes are undone.\n".into(),

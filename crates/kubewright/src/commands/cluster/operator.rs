@@ -20,9 +20,10 @@ use kubeadm::actions::bundled::Pin;
 use serde_json::Value;
 
 use super::http_proxy::download_through;
-use super::plan::all_is_well;
+use super::plan::{all_is_well, leave_unapplied};
 use super::story::Story;
 use super::{Command, Failure, confirm, connect_except, holder, left_out, waits};
+use crate::cli::task::{Cluster, Task};
 use crate::commands::bundle::published::Wanted;
 use crate::commands::bundle::{PROGRAMS, fetch, fetch_runtime};
 use crate::commands::verdict;
@@ -131,6 +132,10 @@ impl Operator for Terminal<'_> {
         };
         if plan.steps.is_empty() && matches!(purpose, Purpose::WholeFile) {
             story.found_nothing(sentence);
+        }
+        // The other commands apply only a part of the file.
+        if matches!(self.command.invocation.task, Task::Cluster(Cluster::Apply)) {
+            leave_unapplied(self.command, plan);
         }
         story.end(done, sentence)
     }

@@ -33,8 +33,29 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (stage, plan) = convergence(command, &path, None).first_plan(&file)?;
     let rendered = format.render(&[document(&plan)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&stage, &plan)));
+    leave_unapplied(command, &plan);
     plan.drains.require_unblocked(&stage.drain)?;
     left_out::require_none(&plan.left_out)
+}
+
+/// Counts the changes of the file that the plan cannot make as remaining work. Only the last stage of an upgrade has the whole file.
+pub(super) fn leave_unapplied(command: &Command<'_>, plan: &Plan) {
+    if plan.then.is_empty() {
+        unapplied(plan).for_each(|sentence| command.remaining.add(sentence));
+    }
+}
+
+fn unapplied(plan: &Plan) -> impl Iterator<Item = String> {
+    let sentence = |Note { host, field, message, .. }: &Note| {
+        format!("{}{field} {message}", host.as_ref().map(|host| format!("{host}: ")).unwrap_or_default())
+    };
+    plan.fixed.iter().map(fixed_setting).chain(plan.notes.iter().filter(|note| !note.is_advice).map(sentence))
+}
+
+/// Says what stays of a setting that a running cluster cannot change.
+fn fixed_setting(Edit { place, field, from, to }: &Edit) -> String {
+    let [from, to] = [from, to].map(|value| value.as_deref().unwrap_or("not set"));
+    format!("{place}.{} stays {from}, not {to}", field.as_deref().unwrap_or_default())
 }
 
 fn document(plan: &Plan) -> Document {
@@ -60,6 +81,7 @@ fn document(plan: &Plan) -> Document {
             ("field", Document::text(&note.field)),
             ("message", Document::text(&note.message)),
             ("help", Document::text(&note.help)),
+            ("isAdvice", Document::Bool(note.is_advice)),
         ])
     };
     let host = |host: &Basis| {
@@ -218,15 +240,11 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
     }
     if !plan.fixed.is_empty() {
         text.push_str("\nnote: a running cluster cannot change these settings of the file\n");
-        for Edit { place, field, from, to } in &plan.fixed {
-            let value = |value: &Option<String>| value.clone().unwrap_or_else(|| "not set".into());
-            let name = format!("{place}.{}", field.as_deref().unwrap_or_default());
-            text.push_str(&format!("  {name} stays {}, not {}\n", value(from), value(to)));
-        }
+        text.extend(plan.fixed.iter().map(|edit| format!("  {}\n", fixed_setting(edit))));
     }
     if !plan.notes.is_empty() {
         text.push_str("\nnote: these changes of the file are not made\n");
-        for Note { host, field, message, help } in &plan.notes {
+        for Note { host, field, message, help, .. } in &plan.notes {
             let host = host.as_ref().map(|host| format!("{host:width$}  ")).unwrap_or_default();
             text.push_str(&format!("  {host}{field} {}\n    help: {help}\n", table::cell(message)));
         }
@@ -351,6 +369,21 @@ mod tests {
             text(&ClusterFile::default(), &plan),
             "The hosts that were reached are what the file says.\n\n\
              note: these workers are off, and are left out\n  w2  cannot connect\n"
+        );
+    }
+
+    #[test]
+    fn a_change_that_is_not_made_remains_but_advice_does_not() {
+        let note = |field: &str| Note::new(Some("w1"), field, "stays a", "");
+        let (field, from, to) = (Some("networking.serviceSubnet".into()), Some("a".into()), Some("b".into()));
+        let plan = Plan {
+            fixed: vec![Edit { place: "ClusterConfiguration".into(), field, from, to }],
+            notes: vec![note("zone"), note("httpProxy").advice()],
+            ..Plan::default()
+        };
+        assert_eq!(
+            Vec::from_iter(unapplied(&plan)),
+            ["ClusterConfiguration.networking.serviceSubnet stays a, not b", "w1: zone stays a"]
         );
     }
 

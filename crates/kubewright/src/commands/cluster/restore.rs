@@ -147,6 +147,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     report["oldData"] = json!(left.former_data);
     report["tasks"] = json!(left.tasks);
     report["backups"] = ending.backups();
+    command.remaining.add_tasks(&left.tasks);
+    unscheduled.keys().for_each(|host| command.remaining.add(format!("{host}: backups are not scheduled")));
     // The text ends with the same words.
     let held = ending.held_workloads().filter(|_| command.output != Output::Text);
     let missing_hold = practice::missing_hold(&workload_hold, record.is_practice);

@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use super::plan::steps_and_notes;
 use super::{Command, Failure, Output, drains};
 use crate::commands::operation;
+use crate::commands::remaining::Remaining;
 use crate::render::{self, HostLines, JsonReporter, table};
 
 /// How often the elapsed times on the screen are updated.
@@ -25,18 +26,22 @@ const SCREEN_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The output of a run, in one of the two formats.
 pub(super) enum Story {
-    Lines { lines: HostLines, begin: Instant },
-    Events(JsonReporter),
+    Lines { lines: HostLines, begin: Instant, remaining: Remaining },
+    Events { events: JsonReporter, remaining: Remaining },
 }
 
 impl Story {
     pub(super) fn begin(command: &Command<'_>, file: &ClusterFile) -> Self {
         let names = file.hosts.iter().map(|host| host.name.as_str());
+        let remaining = command.remaining.clone();
         match command.output {
-            Output::Json => Self::Events(JsonReporter::new(&operation(command.invocation))),
+            Output::Json => {
+                Self::Events { events: JsonReporter::new(&operation(command.invocation)), remaining }
+            }
             Output::Text => Self::Lines {
                 lines: HostLines::begin(names, Screen::of_standard_output()),
                 begin: Instant::now(),
+                remaining,
             },
         }
     }
@@ -45,7 +50,7 @@ impl Story {
     pub(super) fn planned(&self, file: &ClusterFile, plan: &Plan) {
         match self {
             Self::Lines { .. } => render::print(&steps_and_notes(file, plan)),
-            Self::Events(events) => {
+            Self::Events { events, .. } => {
                 for step in &plan.steps {
                     events.on(&step.host, json!({ "event": "planned", "action": step.action }));
                 }
@@ -91,8 +96,12 @@ impl Story {
 
     /// Reports an event of a host.
     pub(super) fn report_event(&self, host: &str, host_event: HostEvent<'_>) {
+        let (Self::Lines { remaining, .. } | Self::Events { remaining, .. }) = self;
+        if let HostEvent::Event(event) = host_event {
+            remaining.add_from(host, event);
+        }
         let events = match self {
-            Self::Events(events) => events,
+            Self::Events { events, .. } => events,
             Self::Lines { lines, .. } => {
                 return match host_event {
                     HostEvent::Begun(action) => lines.begun(host, &action.to_string()),

@@ -58,6 +58,10 @@ fn run_set(command: &Command<'_>) -> Result<(String, Value), Failure> {
     let report = match &settled {
         Settled::Used { url, others } => json!({ "endpoint": url, "used": true, "otherNodes": others }),
         Settled::Awaited { url, others, .. } => {
+            command.remaining.add(format!(
+                "the cluster does not use {url} yet; run the same command on: {}",
+                others.join(", ")
+            ));
             json!({ "endpoint": url, "used": false, "otherNodes": others })
         }
         Settled::Followed { url } => json!({ "endpoint": url, "used": true }),
@@ -157,6 +161,11 @@ fn show_proxy(command: &Command<'_>) -> Result<(), Failure> {
     let found = wait(proxy::status(command.context))?.map_err(|e| Failure::of(&e))?;
     let rendered = format.render(&[document(found.as_ref())]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| found.as_ref().map_or("There is no proxy.\n".into(), text)));
+    if found.is_some_and(|found| !found.is_running) {
+        command
+            .remaining
+            .add("the proxy is installed, but is not running; to find the cause: kubewright doctor");
+    }
     Ok(())
 }
 

@@ -57,12 +57,21 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             others + &own
         };
         report["tasks"] = json!(tasks);
+        command.remaining.add_tasks(&tasks);
         if tasks.is_empty() {
             text = command.close(ClosingCheck::without_comparison(completion), text)?;
         }
     } else if restored.next.is_none() {
         text += &format!("{others}Then, on one control-plane node:\n  {RECONCILE_COMMAND}\n");
         report["then"] = RECONCILE_COMMAND.into();
+        command
+            .remaining
+            .add(format!("the cluster is not reconciled; run on a control-plane node: {RECONCILE_COMMAND}"));
+    }
+    for path in restored.next.iter().flat_map(|next| &next.missing) {
+        command
+            .remaining
+            .add(format!("the control plane needs {}, which the snapshot lacks", path.display()));
     }
     command.report(&text, report);
     Ok(())
@@ -86,6 +95,7 @@ pub fn run_reconcile(command: &Command<'_>) -> Result<(), Failure> {
     if tasks.is_empty() {
         text = command.close(ClosingCheck::without_comparison(Completion::IfOnlyNode), text)?;
     }
+    command.remaining.add_tasks(&tasks);
     command.report(&text, json!({ "result": "done", "tasks": tasks }));
     Ok(())
 }
@@ -95,6 +105,12 @@ pub fn run_recover(command: &Command<'_>) -> Result<(), Failure> {
     let is_confirmed = command.invocation.flags.bool(names::YES);
     let request = RecoverRequest { is_confirmed, answers: &mut io::stdin().lock() };
     let restored = wait(recover(command.context, request))?.map_err(|e| Failure::of(&e))?;
+    if restored.has_other_members == Some(true) {
+        let rejoin = format!("kubewright etcd rejoin {}", restored.client_url);
+        command
+            .remaining
+            .add(format!("the other etcd members have not rejoined; run on their nodes: {rejoin}"));
+    }
     command.report(
         &(text(&restored) + &text_for_others(&restored, "", "control-plane node")),
         report(&restored),
@@ -118,6 +134,7 @@ pub fn run_rejoin(command: &Command<'_>) -> Result<(), Failure> {
         text_of_former(former.as_deref()),
         render::tasks::text(&tasks)
     );
+    command.remaining.add_tasks(&tasks);
     command
         .report(&text, json!({ "result": "done", "oldData": former.as_deref().map(name), "tasks": tasks }));
     Ok(())

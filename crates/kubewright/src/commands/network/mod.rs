@@ -97,6 +97,14 @@ fn outcome(
     answers: &mut dyn BufRead,
 ) -> Result<AppliedNetwork, Failure> {
     let applied = wait(apply(command.context, request, answers))?.map_err(|e| Failure::of(&e))?;
+    if let Applied::Done { status, .. } = &applied {
+        for node in status.nodes.iter().filter(|node| node.agent == AgentPod::OtherArchitecture) {
+            command.remaining.add(format!(
+                "{} has no Pod network: the plugin has no image for {}",
+                node.name, node.architecture
+            ));
+        }
+    }
     Ok(match applied {
         Applied::DryRun(manifest) => {
             let json = json!({ "result": "dry-run", "changed": false, "manifest": manifest });

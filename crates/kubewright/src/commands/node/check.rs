@@ -53,9 +53,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
 }
 
 fn failure(code: Code, message: &str, help: &str, status: ExitStatus) -> Failure {
-    let mut failure = Failure::plain(code, message, Some(help.to_owned()));
-    failure.diagnostic.exit_status = status as u8;
-    failure
+    Failure::plain(code, message, Some(help.to_owned())).with_status(status)
 }
 
 fn text(checked: &Checked) -> String {

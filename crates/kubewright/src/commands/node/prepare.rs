@@ -59,6 +59,7 @@ fn run_with(command: &Command<'_>, http_proxy: Option<HttpProxySetting>) -> Resu
     let PrepareOutcome { preparation, obstacles } = with_source(command, |source, late_images| {
         wait(prepare(command.context, &request(source), late_images))?.map_err(|e| Failure::of(&e))
     })?;
+    obstacles.iter().filter(|it| it.needs_change()).for_each(|it| command.remaining.add(&it.message));
     let left = json!(obstacles.iter().map(of_obstacle).collect::<Vec<_>>());
     // The work is done, so a failed read changes only the advice.
     let verdict = if is_in_use(command.context.host).unwrap_or(false) { verdict_in_cluster } else { verdict };
@@ -141,7 +142,7 @@ pub(super) fn obstacle_lines(obstacles: &[Obstacle]) -> String {
 }
 
 pub(super) fn of_obstacle(obstacle: &Obstacle) -> Value {
-    let Obstacle { message, help, flags, spares_workers } = obstacle;
+    let Obstacle { message, help, flags, spares_workers, .. } = obstacle;
     json!({ "message": message, "help": help, "flags": flags, "sparesWorkers": spares_workers })
 }
 
@@ -263,6 +264,7 @@ mod tests {
     fn a_node_is_not_told_to_become_one() {
         let obstacle = |flags: Option<&str>| Obstacle {
             message: "a fault".into(),
+            check: None,
             help: None,
             flags: flags.map(Into::into),
             spares_workers: false,
@@ -278,6 +280,7 @@ mod tests {
     fn only_a_machine_that_can_be_a_node_is_called_ready() {
         let obstacle = |spares_workers| Obstacle {
             message: "1 CPU".into(),
+            check: None,
             help: Some("add one".into()),
             flags: None,
             spares_workers,

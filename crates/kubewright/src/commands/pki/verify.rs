@@ -1,7 +1,7 @@
 //! `pki verify`: compares the user's certificates with those that the configuration needs.
 
+use host::Code;
 use host::diagnostic::ExitStatus;
-use host::{Code, Diagnostic};
 use kubeadm::certs::{Difference, PkiSeverity, Verified, VerifyRequest, verify};
 
 use super::request;
@@ -40,8 +40,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
 }
 
 fn failure(code: Code, message: &str, help: &str, status: ExitStatus) -> Failure {
-    let failure = Failure::plain(code, message, Some(help.to_owned()));
-    Failure { diagnostic: Diagnostic { exit_status: status as u8, ..failure.diagnostic }, ..failure }
+    Failure::plain(code, message, Some(help.to_owned())).with_status(status)
 }
 
 fn name(verdict: PkiSeverity) -> &'static str {

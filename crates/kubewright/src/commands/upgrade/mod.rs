@@ -121,7 +121,9 @@ fn renew_proxy(command: &Command<'_>) -> Result<(), Failure> {
     if let Err(error) = wait(proxy::renew(command.context))? {
         let reason = Diagnostic::of(&error).one_line();
         let warning = format!("The proxy to the API servers is still that of an earlier release: {reason}");
-        command.context.tell(Warning::new(warning).prefixed(WarningPrefix::Phase("upgrade")).into());
+        command
+            .context
+            .tell(Warning::new(warning).unfinished().prefixed(WarningPrefix::Phase("upgrade")).into());
     }
     Ok(())
 }
@@ -150,7 +152,7 @@ fn resume(command: &Command<'_>) -> Result<(), Failure> {
         let warning = format!(
             "the last upgrade of this node failed; fix the cause, and run it again: kubewright {line}"
         );
-        command.context.tell(Warning::new(warning).into());
+        command.context.tell(Warning::new(warning).unfinished().into());
     }
     tell_settled(command, &Settled::Nothing);
     Ok(())
@@ -173,10 +175,7 @@ fn repeat(command: &Command<'_>, words: Vec<String>) -> Result<(), Failure> {
     if let Parsed::Run(invocation) = cli::parse(edition, &words)
         && let Task::Upgrade(task @ (Upgrade::Apply | Upgrade::Node)) = invocation.task
     {
-        return run(
-            &Command { invocation: &invocation, output: command.output, context: command.context },
-            task,
-        );
+        return run(&Command { invocation: &invocation, ..*command }, task);
     }
     Err(Failure::plain(Code("upgrade.failed"), "the record of the upgrade is not valid", None))
 }

@@ -2,6 +2,8 @@
 
 use cluster::api::validate_mixed_arguments;
 use cluster::api::version::KubernetesVersion;
+use host::Code;
+use host::diagnostic::ExitStatus;
 use kubeadm::context::WithoutProgress;
 use kubeadm::context::finding::{Finding, Severity};
 use kubeadm::upgrade::{ComponentStep, ConfigState, PossibleUpgrade, Target, UpgradeError, UpgradePlan};
@@ -47,7 +49,11 @@ pub fn run(command: &Command<'_>, typed: &[&str]) -> Result<(), Failure> {
         Some(target) => text(&plan, KUBEWRIGHT) + &gates(target),
     };
     render::print(&rendered.unwrap_or_else(text));
-    Ok(())
+    match plan.target.as_ref().filter(|target| blockers(target) > 0) {
+        // The plan has named the problems, and what to do.
+        Some(_) => Err(Failure::shown(Code("preflight.failed")).with_status(ExitStatus::Preflight)),
+        None => Ok(()),
+    }
 }
 
 /// Converts an error. kubeadm's `upgrade plan` has no phases, so its message names none.

@@ -17,6 +17,16 @@ pub struct Obstacle {
     pub flags: Option<String>,
     /// The problem does not affect worker nodes.
     pub spares_workers: bool,
+    /// The preflight check that finds the problem.
+    pub check: Option<String>,
+}
+
+impl Obstacle {
+    /// Whether the machine cannot become any node before somebody changes it. Many working nodes fail `SystemVerification`, such as
+    /// those with cgroup v1, and their administrators let `init` and `join` ignore it.
+    pub fn needs_change(&self) -> bool {
+        self.flags.is_none() && !self.spares_workers && self.check.as_deref() != Some("SystemVerification")
+    }
 }
 
 /// Runs the checks of `node check`. If they cannot run, `init` and `join` will report the problem themselves.
@@ -42,6 +52,7 @@ pub(super) async fn find(context: Context<'_>) -> Vec<Obstacle> {
         message: remark.message,
         help: remark.help,
         flags: remark.flags,
+        check: remark.check,
     });
     found.chain(unclear_runtime(context)).collect()
 }
@@ -50,8 +61,13 @@ pub(super) async fn find(context: Context<'_>) -> Vec<Obstacle> {
 pub(super) async fn find_on_windows(context: Context<'_>) -> Vec<Obstacle> {
     let checked = check_windows(context, &CheckRequest::default()).await;
     let remarks = checked.into_iter().flat_map(|checked| checked.facts).flat_map(|fact| fact.remarks);
-    let obstacle =
-        |Remark { message, help, flags, .. }| Obstacle { message, help, flags, spares_workers: false };
+    let obstacle = |Remark { message, help, flags, check, .. }| Obstacle {
+        message,
+        help,
+        flags,
+        spares_workers: false,
+        check,
+    };
     remarks.filter(|remark| remark.verdict == HostReadiness::Fix).map(obstacle).collect()
 }
 
@@ -63,6 +79,7 @@ fn unclear_runtime(context: Context<'_>) -> Option<Obstacle> {
         message: "several container runtimes are running".into(),
         help: Some(format!("name the one for Kubernetes: {flag}")),
         flags: Some(flag),
+        check: None,
         spares_workers: false,
     })
 }
