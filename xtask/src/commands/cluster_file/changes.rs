@@ -67,6 +67,8 @@ enum Outcome {
     Nothing,
     /// The plan has a note and no step. The file is restored afterwards, as for `Refused` and `Fails`.
     Noted,
+    /// Like `Noted`, but the note names a change that is not made, so both commands exit with status 9.
+    Unapplied,
     /// `plan` refuses the file.
     Refused,
     /// The plan has steps, and one of them fails.
@@ -129,6 +131,9 @@ fn fields(path: &str, schema: &Value) -> Vec<String> {
     }
 }
 
+/// The exit status of a command that leaves work undone.
+const UNFINISHED: i32 = 9;
+
 fn make(trial: &Trial<'_>, change: &Change) -> Result<(), Error> {
     let fact = |what: &str| format!("{}: {what}", change.fields.join(", "));
     beside_file(trial, &change.before)?;
@@ -146,6 +151,7 @@ fn make(trial: &Trial<'_>, change: &Change) -> Result<(), Error> {
     let outcome = match (planned, applied) {
         (Some(0), Some(0)) if steps > 0 => Outcome::Done,
         (Some(0), Some(0)) if notes > 0 => Outcome::Noted,
+        (Some(UNFINISHED), Some(UNFINISHED)) => Outcome::Unapplied,
         (Some(0), Some(0)) => Outcome::Nothing,
         (Some(0), _) => Outcome::Fails,
         _ => Outcome::Refused,

@@ -228,7 +228,9 @@ impl Street<'_> {
     fn drift(&self) -> Result<(), Error> {
         for (change, verdict) in CHANGES {
             self.ask(FIRST, change)?;
-            answer(&mut self.command(verdict, OURS))?;
+            // `--revert` leaves the keys and tokens, which is work that remains.
+            let (status, said) = attempt(&mut self.command(verdict, OURS))?;
+            expect(verdict, status == Some(if verdict.contains("--revert") { 9 } else { 0 }), &said)?;
         }
         self.ask(FIRST, REVERTED)?;
         self.progress.tell("`drift --revert` keeps a copy, and leaves keys, tokens and what was put off");

@@ -132,11 +132,11 @@ pub fn rotate(machine: &Machine, words: &[&str]) -> Result<Value, Error> {
     succeeded(machine, words, &attempt(machine, words, &[])?)
 }
 
-/// The report of a run that has to have succeeded.
+/// The report of a run that has to have succeeded, or to wait for other nodes.
 pub fn succeeded(machine: &Machine, words: &[&str], output: &Output) -> Result<Value, Error> {
     expect(
         &format!("`{}` succeeds on {}", words.first().unwrap_or(&""), machine.name()),
-        output.success(),
+        output.success() || report(output)["result"] == "unfinished",
         &output.both(),
     )?;
     Ok(report(output))
