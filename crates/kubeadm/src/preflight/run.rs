@@ -1,5 +1,7 @@
 //! Runs checks and collects what they find.
 
+use std::thread::{self, ScopedJoinHandle};
+
 use super::check::Check;
 use super::{
     IgnoredChecks, Report, View, external_etcd, extra, files, hostname, kubelet_version, kubernetes_version,
@@ -22,11 +24,10 @@ impl<P: IntoIterator<Item = Problem>> From<P> for Outcome {
     }
 }
 
-/// Runs the checks in order. A failed check does not stop the others, so that the user sees all problems at once.
+/// Runs the checks, and reports in their order. A failed check does not stop the others, so that the user sees all problems at once.
 pub fn run(checks: &[Check], view: &View<'_>, ignored: &IgnoredChecks) -> Report {
     let mut report = Report::default();
-    for check in checks {
-        let Outcome { mut problems, transcript } = outcome(check, view);
+    for (check, Outcome { mut problems, transcript }) in checks.iter().zip(outcomes(checks, view)) {
         // kubeadm prints the warnings of a check before its errors.
         problems.sort_by_key(|problem| problem.severity == Severity::Error);
         let problems = problems
@@ -47,6 +48,22 @@ pub fn run(checks: &[Check], view: &View<'_>, ignored: &IgnoredChecks) -> Report
         report.tell_once();
     }
     report
+}
+
+/// The checks that wait for another program run beside the others. `kubelet --version` alone takes a tenth of a `join`.
+fn outcomes(checks: &[Check], view: &View<'_>) -> Vec<Outcome> {
+    let is_slow = |check: &Check| {
+        matches!(check, Check::KubeletVersion { .. } | Check::Service { .. } | Check::Firewalld { .. })
+    };
+    thread::scope(|scope| {
+        let start = |check| thread::Builder::new().spawn_scoped(scope, move || outcome(check, view)).ok();
+        let threads: Vec<_> =
+            checks.iter().map(|check| is_slow(check).then(|| start(check)).flatten()).collect();
+        let finish = |(check, thread): (&Check, Option<ScopedJoinHandle<'_, Outcome>>)| {
+            thread.and_then(|thread| thread.join().ok()).unwrap_or_else(|| outcome(check, view))
+        };
+        checks.iter().zip(threads).map(finish).collect()
+    })
 }
 
 fn outcome(check: &Check, view: &View<'_>) -> Outcome {

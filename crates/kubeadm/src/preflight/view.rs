@@ -1,8 +1,8 @@
 //! The read-only inputs of preflight checks.
 
-use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use cluster::api::proxies::ProxyEnvironment;
 use cluster::api::version::KubernetesVersion;
@@ -29,7 +29,7 @@ pub struct View<'a> {
     pub exempt: &'a Exemptions,
     /// The program's name, which decides the wording of problems.
     pub called_as: CalledAs,
-    kubelet: OnceCell<Result<KubernetesVersion, KubeletVersionError>>,
+    kubelet: OnceLock<Result<KubernetesVersion, KubeletVersionError>>,
 }
 
 impl<'a> View<'a> {
@@ -43,7 +43,7 @@ impl<'a> View<'a> {
             etcd_status: None,
             exempt: const { &Exemptions::none() },
             called_as: CalledAs::Kubeadm,
-            kubelet: OnceCell::new(),
+            kubelet: OnceLock::new(),
         }
     }
 
