@@ -178,3 +178,13 @@ fn state_and_record_of_version_1_open_whole() {
     assert_eq!(serde_json::to_vec_pretty(&opened.0).unwrap(), state);
     assert_eq!(serde_json::to_vec_pretty(&opened.1).unwrap(), record);
 }
+
+#[test]
+fn state_and_record_of_version_2_open_whole() {
+    let state = include_bytes!("../../../../../tests/stored/v5/rotation/ca-rotation.json");
+    let record = include_bytes!("../../../../../tests/stored/v5/rotation/record.json");
+    let opened: (NodeState, Record) = (parse(state, "state").unwrap(), parse(record, "record").unwrap());
+    assert!(!opened.0.may_have_old_keys() && !opened.1.has_certified_old_keys());
+    assert_eq!(serde_json::to_vec_pretty(&opened.0).unwrap(), state);
+    assert_eq!(serde_json::to_vec_pretty(&opened.1).unwrap(), record);
+}
