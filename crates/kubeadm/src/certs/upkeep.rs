@@ -87,20 +87,21 @@ impl<'a> Upkeep<'a> {
         !self.look().own.is_empty() || self.kubelet_is_locked_out()
     }
 
-    /// Warns about what only an administrator can renew: CAs, and certificates that are unreadable or externally signed.
-    pub fn warn(&self) {
+    /// Warns about what only an administrator can renew: CAs, and certificates that are unreadable or externally signed. `event` makes the
+    /// warnings about these certificates.
+    pub fn warn(&self, event: fn(String) -> Event) {
         let Self { context, config } = self;
         let Due { of_others, unreadable, .. } = self.look();
         for (name, e) in unreadable {
             let reason = Diagnostic::of(&e).one_line();
-            context.tell(Event::warning(format!("{name} is never renewed automatically: {reason}")));
+            context.tell(event(format!("{name} is never renewed automatically: {reason}")));
         }
         for (name, end) in of_others {
             let sentence = format!(
                 "{name} expires at {end} and cannot be renewed here: another CA signed it, or the key of its CA is elsewhere. Ask the \
                  owner of that CA for a new one"
             );
-            context.tell(Event::warning(sentence));
+            context.tell(event(sentence));
         }
         let directory = Path::new(&config.cluster.certificates_dir);
         let now = context.clock.now();

@@ -8,6 +8,7 @@ use cluster::kube::{Deadline, Poll};
 use super::corefile;
 
 use super::error::UpgradeError;
+use super::gates::manifests::ETCD_UNAPPLIED;
 use super::gates::{self, Scene};
 use super::health::{self, Proof};
 use super::policy::Objections;
@@ -17,6 +18,7 @@ use super::resolve::Upgrade;
 use super::versions::Versions;
 use crate::context::event::Notice;
 use crate::context::event::upgrade::{Scope, UpgradeNotice};
+use crate::context::finding::Finding;
 use crate::context::question::{Question, confirm};
 use crate::control_plane::edits::{self, Edits, Inherited, Succession};
 use crate::observed::manifest::Manifest;
@@ -36,8 +38,8 @@ impl Upgrade<'_> {
             let mut findings = Vec::new();
             if context.does(Difference::ChecksBeforeUpgrade) {
                 let inherited = self.inherit(request.edits).await?;
-                findings.extend(inherited.findings);
-                findings.extend(gates::manifests::check(context.host, &inherited.changes));
+                findings.extend(inherited.findings.clone());
+                findings.extend(self.check_manifests(&inherited));
                 findings.extend(gates::etcd::check_new_tag(*context, &inherited.changes).await);
                 findings.extend(gates::this_host::check(context.host, config));
                 findings.extend(gates::this_host::check_waiting_kubelet(*context, client, config).await);
@@ -79,9 +81,18 @@ impl Upgrade<'_> {
         let scene = Scene { context: *context, client, config, versions, from, to, etcd: settings.etcd };
         let mut findings = gates::look(&scene).await;
         let inherited = self.inherit(edits).await?;
-        findings.extend(inherited.findings);
-        findings.extend(gates::manifests::check(context.host, &inherited.changes));
+        findings.extend(inherited.findings.clone());
+        findings.extend(self.check_manifests(&inherited));
         Ok(health::report_findings(*context, findings, &settings.ignored)?)
+    }
+
+    /// Checks the new manifests. Settings of etcd that this run skips are work that remains.
+    fn check_manifests(&self, inherited: &Inherited) -> Vec<Finding> {
+        let findings = gates::manifests::check(self.context.host, &inherited.changes);
+        if findings.iter().any(|finding| finding.message.starts_with(ETCD_UNAPPLIED)) {
+            self.context.tell(Event::unfinished(ETCD_UNAPPLIED));
+        }
+        findings
     }
 
     /// What the new manifests inherit from those that this run replaces.

@@ -11,11 +11,11 @@ use std::time::Duration;
 use cluster::kube::lease;
 use cluster::kube::{Deadline, Poll};
 use host::HostError;
-use kubeadm::Context;
 use kubeadm::actions::components::neighbours::{self, Outdated};
 use kubeadm::certs::{CertsError, CertsRequest, Renewed, Upkeep};
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::this_node::has_control_plane;
+use kubeadm::{Context, Event};
 
 use crate::agent::host_lock::{Turn, reserve_cluster};
 use crate::etcd::{CreateError, hosts};
@@ -48,7 +48,7 @@ pub struct Upkept {
 /// set up from here.
 pub async fn renew_due(context: Context<'_>, request: &CertsRequest) -> Result<Upkept, RenewalError> {
     let upkeep = Upkeep::open(context, request).await?;
-    upkeep.warn();
+    upkeep.warn(Event::unfinished);
     let mut upkept = renew_own(context, &upkeep).await?;
     for result in hosts::renew_due(context, Path::new(upkeep.certificates_dir())) {
         match result {
@@ -62,7 +62,7 @@ pub async fn renew_due(context: Context<'_>, request: &CertsRequest) -> Result<U
 /// Checks what a renewal needs besides this node's files: that the hosts of `etcd create` can be reached. Changes nothing.
 pub async fn check(context: Context<'_>, request: &CertsRequest) -> Result<(), RenewalError> {
     let upkeep = Upkeep::open(context, request).await?;
-    upkeep.warn();
+    upkeep.warn(Event::warning);
     hosts::check_renewal(context, Path::new(upkeep.certificates_dir()))
         .map_err(|e| RenewalError::EtcdHosts(e.into()))
 }

@@ -51,7 +51,7 @@ pub(super) async fn renew(
     for (name, path) in awaited {
         while client.find(&path).await.map_or(true, |found| found.as_ref().is_some_and(lacks_token)) {
             if !poll.pause(deadline).await {
-                context.tell(Event::warning(format!(
+                context.tell(Event::unfinished(format!(
                     "Secret {name} has no new token yet, and others may have none. kube-controller-manager issues \
                      them; 'kubewright doctor' shows why it does not"
                 )));

@@ -34,7 +34,7 @@ fn testbed(machine: FakeHost) -> Testbed {
 fn upkeep<'a>(testbed: &'a Testbed, request: &CertsRequest) -> (Renewed, Overlay<'a>) {
     testbed.run(async |context| {
         let upkeep = Upkeep::open(context, request).await.unwrap();
-        upkeep.warn();
+        upkeep.warn(crate::Event::warning);
         let is_due = upkeep.is_due();
         let renewed = upkeep.renew().await.unwrap();
         assert_eq!(is_due, !renewed.certificates.is_empty() || !renewed.failures.is_empty());

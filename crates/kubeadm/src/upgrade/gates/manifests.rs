@@ -13,6 +13,9 @@ use crate::control_plane::edits::ManifestChange;
 use crate::observed::manifest::Manifest;
 use crate::preflight::combinations::{self, BadCombination};
 
+/// The beginning of the warning that an upgrade skips changed settings of etcd.
+pub(in crate::upgrade) const ETCD_UNAPPLIED: &str = "the configuration of etcd is not applied";
+
 /// Finds what would keep a component from starting, and settings that it would not get.
 pub(crate) fn check(host: &dyn Observe, changes: &[ManifestChange]) -> Vec<Finding> {
     let text = |manifest: &Manifest| yaml::to_string(manifest.pod()).into_bytes();
@@ -39,7 +42,7 @@ fn check_skipped_etcd(change: &ManifestChange, desired: &str, current: &str) -> 
         false
     });
     let message = format!(
-        "the configuration of etcd is not applied ({}): {} stays as it is, because etcd {current} is newer than {desired}",
+        "{ETCD_UNAPPLIED} ({}): {} stays as it is, because etcd {current} is newer than {desired}",
         settings.join(", "),
         Component::Etcd.manifest()
     );

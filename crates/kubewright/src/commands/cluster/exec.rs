@@ -3,6 +3,7 @@
 use fleet::FleetError;
 use fleet::file::State;
 use host::Code;
+use host::diagnostic::ExitStatus;
 use host::diagnostic::Explain;
 
 use super::{Command, Failure, connect, file, refuse_empty};
@@ -54,5 +55,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let names: Vec<&str> = failed.iter().map(|(host, _)| host.as_str()).collect();
     let message =
         format!("the command failed on {} of {} hosts: {}", failed.len(), file.hosts.len(), names.join(", "));
-    Err(Failure::plain(Code("cluster.exec"), message, help.map(Into::into)))
+    let is_partly = !is_serial && failed.len() < file.hosts.len();
+    let status = if is_partly { ExitStatus::Partly } else { ExitStatus::General };
+    Err(Failure::plain(Code("cluster.exec"), message, help.map(Into::into)).with_status(status))
 }

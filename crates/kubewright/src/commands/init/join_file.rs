@@ -40,7 +40,9 @@ pub(super) fn check(command: &Command<'_>) -> Result<(), Failure> {
 /// Warns that a run which has created no token has no commands for the file.
 pub(super) fn leave(command: &Command<'_>) {
     let Some(path) = path(command) else { return };
-    command.context.tell(Event::warning(format!(
+    // The file of the run that has created the cluster is what a repeated run asks for.
+    let event = if command.context.host.exists(path) { Event::warning } else { Event::unfinished };
+    command.context.tell(event(format!(
         "{path:?} was not written, because this run created no token. For a new join command: kubewright token create \
          --print-join-command"
     )));
