@@ -3,6 +3,7 @@
 //! Objects that are written back are JSON documents, because fields that the program does not know must survive. [`Node`] and
 //! [`Pod`] are for reading only. Corresponds to upstream `cmd/kubeadm/app/util/apiclient`.
 
+mod access_review;
 mod client;
 mod config;
 mod error;

@@ -114,7 +114,8 @@ pub(super) async fn perform(
     }
     let Some(outage) = wanted.outage(context)? else {
         forget_pairs(context.host, wanted);
-        return wanted.site.wait(context, api).await;
+        wanted.site.wait(context, api).await?;
+        return wanted.site.wait_for_connections(context, api).await;
     };
     // DIFFERS: etcd members stop one at a time, however many nodes are upgraded at once. With kubeadm, two of three can stop
     // together, and all writes fail.
@@ -151,6 +152,10 @@ async fn replace(
             Ok(()) => before.confirm(host, api, site.limit).await,
             failed => failed,
         }
+    };
+    let begun = match begun {
+        Ok(()) => site.wait_for_connections(context, api).await,
+        failed => failed,
     };
     let Err(mut failure) = begun else {
         kept_pairs::forget(host, &wanted.backup)?;

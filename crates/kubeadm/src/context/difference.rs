@@ -203,6 +203,10 @@ pub enum Difference {
     /// - kubewright: stops waiting when a component cannot start, and shows why
     /// - why: you need not wait for minutes
     StopsHopelessWaits,
+    /// - kubeadm: takes a scheduler or controller manager for healthy if its health endpoint responds
+    /// - kubewright: also requires that it reaches the API server, and otherwise rolls an upgrade back
+    /// - why: behind a wrong HTTP proxy, both respond and do nothing
+    RequiresApiConnections,
     /// - kubeadm: warns if the kubelet service does not start or stop
     /// - kubewright: fails
     /// - why: otherwise the run ends with a timeout minutes later

@@ -7,7 +7,7 @@ use super::disruption::{Disruption, Outage};
 use super::images::{self, PullImages};
 use super::static_pod_host::StaticPodHost;
 use super::trial::{self, Trial};
-use super::{health, health::help};
+use super::{api_connection, health, health::help};
 use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::alarm;
@@ -101,7 +101,10 @@ impl Act for ComponentChange {
             }
             Self::Healthy { manifests, api_server_address, limit } => {
                 let targets = health::targets(host, manifests, api_server_address)?;
-                let healthy = health::wait_for_components(&targets, &run.api, host, *limit, context.reporter);
+                let healthy = async {
+                    health::wait_for_components(&targets, &run.api, host, *limit, context.reporter).await?;
+                    api_connection::wait(context, &run.api, manifests, api_server_address).await
+                };
                 let waited = if is_restored(host)? {
                     tokio::join!(healthy, alarm::end_inherited(context)).0
                 } else {

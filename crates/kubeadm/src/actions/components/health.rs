@@ -206,7 +206,7 @@ async fn client_for(
         "kube-apiserver" => api.client_of(host, &target.server).await,
         _ => {
             let failed = |source| ChangeError::Connect { kubeconfig: target.server.clone().into(), source };
-            anonymous(&target.server).await.map_err(failed)
+            anonymous(&target.server, REQUEST_TIMEOUT).await.map_err(failed)
         }
     }
 }
@@ -221,23 +221,28 @@ pub(super) async fn is_healthy(target: &HealthTarget, api: &ApiAccess, host: &dy
 
 /// Whether a component reports that it is healthy to an anonymous request.
 pub(crate) async fn answers(target: &HealthTarget) -> bool {
-    match anonymous(&target.server).await {
-        Ok(client) => look(&client, target).await.is_ok(),
-        Err(_) => false,
-    }
+    matches!(ask(&target.server, &target.path, REQUEST_TIMEOUT).await, Ok((200..300, _)))
 }
 
 /// Why a component is not healthy, if it is not. A response of 401 or 403 counts as healthy.
 pub async fn complaint(target: &HealthTarget) -> Option<String> {
-    let client = match anonymous(&target.server).await {
-        Ok(client) => client,
-        Err(e) => return Some(e.to_string()),
-    };
-    match client.health(&target.path).await {
-        Ok((status, _)) if status.is_success() || matches!(status.as_u16(), 401 | 403) => None,
-        Ok((status, _)) => Some(format!("status: {}", status.as_u16())),
-        Err(ApiError::Unreachable { reason, .. } | ApiError::Untrusted { reason, .. }) => Some(reason),
-        Err(e) => Some(e.to_string()),
+    match ask(&target.server, &target.path, REQUEST_TIMEOUT).await {
+        Ok((200..300 | 401 | 403, _)) => None,
+        Ok((status, _)) => Some(format!("status: {status}")),
+        Err(reason) => Some(reason),
+    }
+}
+
+/// The status and the text of the response to an anonymous request, or why there is none.
+pub(super) async fn ask(server: &str, path: &str, timeout: Duration) -> Result<(u16, String), String> {
+    let client = anonymous(server, timeout).await.map_err(|e| e.to_string())?;
+    client.health(path).await.map(|(status, text)| (status.as_u16(), text)).map_err(reason_of)
+}
+
+fn reason_of(error: ApiError) -> String {
+    match error {
+        ApiError::Unreachable { reason, .. } | ApiError::Untrusted { reason, .. } => reason,
+        other => other.to_string(),
     }
 }
 
@@ -245,18 +250,16 @@ async fn look(client: &Client, target: &HealthTarget) -> Result<(), String> {
     match client.health(&target.path).await {
         Ok((status, _)) if status.is_success() => Ok(()),
         Ok((status, _)) => Err(format!("status: {}", status.as_u16())),
-        Err(ApiError::Unreachable { reason, .. } | ApiError::Untrusted { reason, .. }) => Err(reason),
-        Err(e) => Err(e.to_string()),
+        Err(e) => Err(reason_of(e)),
     }
 }
 
 /// A client without identity. The certificate is not verified: only a status is read, and from this host.
-async fn anonymous(server: &str) -> Result<Client, cluster::kube::ConnectError> {
+async fn anonymous(server: &str, request_timeout: Duration) -> Result<Client, cluster::kube::ConnectError> {
     let kubeconfig = "{apiVersion: v1, kind: Config, current-context: c, \
          clusters: [{name: c, cluster: {server: \"https://localhost\"}}], \
          contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {}}]}";
-    let connection =
-        Connection { server: Some(server), trust: Trust::Unverified, request_timeout: REQUEST_TIMEOUT };
+    let connection = Connection { server: Some(server), trust: Trust::Unverified, request_timeout };
     Client::from_kubeconfig(kubeconfig, &connection).await
 }
 

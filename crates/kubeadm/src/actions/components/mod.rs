@@ -1,5 +1,6 @@
 //! Images, static Pods and their health.
 
+pub mod api_connection;
 pub(crate) mod api_service;
 pub mod change;
 pub(crate) mod crashes;

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 use super::disruption::{Disruption, Outage};
 use super::stopping::{Removal, containers};
-use super::{api_service, crashes, health};
+use super::{api_connection, api_service, crashes, health};
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::error::ChangeError;
 use crate::actions::kubelet::service;
@@ -262,6 +262,16 @@ impl StaticPodHost {
             .await
             .map_err(not_stopped)?;
         self.wait(context, api).await
+    }
+
+    /// Waits until a healthy scheduler and controller manager reach the API server. Rollbacks and repairs do not require that, because
+    /// it may have failed before them.
+    pub(crate) async fn wait_for_connections(
+        &self,
+        context: Context<'_>,
+        api: &ApiAccess,
+    ) -> Result<(), ChangeError> {
+        api_connection::wait(context, api, &self.manifests, &self.api_server_address).await
     }
 
     /// Waits until the control plane is healthy. `kubewright` also stops waiting if a component is crash-looping.
