@@ -19,7 +19,7 @@ use crate::{Context, Difference, Event};
 /// The kubelet's client certificate for the API server.
 pub(super) const KUBELET_CLIENT: &str = "kubelet.conf";
 /// The kubelet's serving certificate, for logs and metrics.
-pub(super) const KUBELET_SERVING: &str = "kubelet-server";
+pub const KUBELET_SERVING: &str = "kubelet-server";
 
 /// When each certificate expires, sorted by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

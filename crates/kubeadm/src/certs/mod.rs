@@ -39,7 +39,9 @@ pub use components::{Aftermath, Components};
 pub use configuration::{CertsRequest, Story};
 pub use copy::copy_to;
 pub use error::CertsError;
-pub use expiration::{Expiration, Expirations, State, check_expiration, kubelet_expirations};
+pub use expiration::{
+    Expiration, Expirations, KUBELET_SERVING, State, check_expiration, kubelet_expirations,
+};
 pub use import::{ImportError, ImportRequest, import};
 pub use kubelet::load_serving as kubelet_serving_certificate;
 pub use plan::{PlanError, plan};

@@ -7,7 +7,10 @@ use cluster::artifacts::static_pod::Component;
 use host::Observe;
 use host::service::Query;
 use jiff::Timestamp;
-use kubeadm::certs::{CertsRequest, Expirations, State, Story, check_expiration, kubelet_expirations};
+use kubeadm::certs::{
+    CertsRequest, Expirations, KUBELET_SERVING, State, Story, check_expiration, kubelet_expirations,
+};
+use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::manifest::certificates_dir;
 use kubeadm::{Context, Event, Reporter};
 
@@ -70,7 +73,10 @@ pub(super) async fn certificates(
     let mut warnings = listener.0.into_inner().unwrap_or_else(PoisonError::into_inner);
     let found = found.inspect_err(|e| warnings.push(host::Diagnostic::of(e).one_line())).ok();
     warnings.extend(rotation::reminder(context));
+    // No client can verify the serving certificate that a kubelet has signed itself, so nothing happens when it expires.
+    let is_own_choice = KubeletSettings::observe(context.host).serving_certificate.is_none();
     let ends = found.iter().flat_map(Expirations::all).filter_map(|one| match one.state {
+        State::Present { authority: None, .. } if one.name == KUBELET_SERVING && is_own_choice => None,
         State::Present { end, .. } => Some((one.name, end)),
         _ => None,
     });
