@@ -2,6 +2,15 @@
 groups:
 - name: kubewright
   rules:
+  # The metric counts every error of `kubewright doctor`, also while the API server is down.
+  - alert: KubewrightBroken
+    expr: kubewright_errors > 0
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: "`kubewright doctor` reports an error on {{ $labels.instance }}."
+      description: "Run there: kubewright doctor"
+
   - alert: KubewrightCertificateExpires
     expr: kubewright_certificate_expiration_seconds - time() < 14 * 86400
     for: 15m
