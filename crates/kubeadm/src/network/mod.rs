@@ -7,6 +7,7 @@
 mod agent;
 mod apply;
 mod configurations;
+mod enforcement;
 mod error;
 mod evidence;
 mod fit;
@@ -41,6 +42,7 @@ use crate::{Context, Event};
 pub use agent::{HELM_RELEASE, is_plugin};
 pub use apply::{Applied, ApplyRequest, Change, apply, require};
 pub use configurations::{first as configuration, is_set_up};
+pub use enforcement::UnenforcedPolicies;
 pub use error::NetworkError;
 pub use known::CHOICES;
 pub(crate) use namespaces::namespaces;
