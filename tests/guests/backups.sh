@@ -151,5 +151,11 @@ as_version_1() {
     for name in /srv/copies/*/etcd-*; do mv "$name" "${name%????????????.tar.age}.tar.age"; done
     k -n kube-system delete configmap kubewright-backups
 }
-# Stops the timer, and lets a running service finish, which would otherwise keep its Lease.
-halt_timer() { systemctl stop kubewright-etcd-backup.timer; while [ "$(systemctl is-active kubewright-etcd-backup.service)" = activating ]; do sleep 1; done; }
+# halt_timer [drill]: lets the timer wait for a day, because `doctor` fails for a stopped one. Its former file stays in /root.
+# A running service may finish, because it would otherwise keep its Lease.
+halt_timer() {
+    local unit=kubewright-etcd-${1:-backup}
+    cp /etc/systemd/system/$unit.timer /root; sed -i 's/ActiveSec=.*/ActiveSec=1d/' /etc/systemd/system/$unit.timer
+    systemctl daemon-reload; systemctl restart $unit.timer
+    while [ "$(systemctl is-active $unit.service)" = activating ]; do sleep 1; done
+}

@@ -20,10 +20,7 @@ follow() {
 meet() { for node; do ssh "$(address "$node")" true; done; }
 
 # Lets no timer send a backup or run a drill between the steps.
-halt_timers() {
-    systemctl stop kubewright-etcd-drill.timer; halt_timer
-    while [ "$(systemctl is-active kubewright-etcd-drill.service)" = activating ]; do sleep 1; done
-}
+halt_timers() { halt_timer drill; halt_timer; }
 
 # Gives this node an apt repository for each of its two kubelets, and installs and holds the package of the running one.
 package_kubelet() {

@@ -364,6 +364,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
                 steps.extend(view.marks(host));
                 steps.extend(view.settings(host));
                 steps.extend(view.certificates(host, found));
+                steps.extend(view.idle_units(host));
                 view.obstacle(host, steps.get(earlier..).unwrap_or_default()).into_iter().for_each(say);
             }
             Err(message) => say(message),

@@ -147,6 +147,7 @@ impl Fleet<'_> {
         run.each(Action::RenewCertificates, PARALLEL_STEPS);
         run.each(Action::LeaveCertificates, PARALLEL_STEPS);
         run.each(Action::ScheduleBackups, 1);
+        run.each(Action::StartUnits, PARALLEL_STEPS);
         run.all(&run.order.plan.steps_at(Action::ApplyManifests), 1);
         run.each(Action::SizeAddons, 1);
         run.all(&run.order.plan.removals(Action::Remove), 1);

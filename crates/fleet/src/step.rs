@@ -155,6 +155,8 @@ pub enum Action {
     LeaveCertificates,
     /// Installs the timers that send copies away, once a copy has been read back.
     ScheduleBackups,
+    /// Enables and starts Kubewright's timers and services that somebody has stopped or disabled.
+    StartUnits,
     /// Applies one entry of the field `manifests`, and waits for its objects.
     ApplyManifests,
     /// Removes what one entry of the field `manifests` no longer has.
@@ -276,6 +278,7 @@ impl Action {
             Self::ForgetLost => "forget-lost",
             Self::Encrypt => "encrypt",
             Self::ScheduleBackups => "schedule-backups",
+            Self::StartUnits => "start-units",
             Self::Maintain => "maintain",
         }
     }
@@ -338,6 +341,7 @@ impl fmt::Display for Action {
             Self::ForgetLost => "remove lost nodes",
             Self::Encrypt => "encrypt Secrets in etcd",
             Self::ScheduleBackups => "send backups",
+            Self::StartUnits => "enable and start timers and services",
             Self::Maintain => "drain and patch",
         })
     }

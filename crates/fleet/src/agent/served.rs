@@ -36,7 +36,7 @@ serve! {
     lifecycle::agent::requests => [
         ObserveFacts, ObserveSituation, RenewUnits, ReadKubeconfig, LockHost, LockCluster, UnlockCluster,
         ConfirmClusterLock, InviteHost, WithdrawInvitation, ForgetLostNodes, ListenOnPorts, ProbeTargets,
-        PrepareUpload,
+        PrepareUpload, StartUnits,
     ],
     lifecycle::backup::requests => [ObserveClusterUid, ListWaitingBackups],
     lifecycle::drift::requests => [ListDrift, RecordRunStart, RecordBaseline, ResolveDrift],

@@ -170,6 +170,26 @@ fn only_what_differs_is_done() {
 }
 
 #[test]
+fn a_disabled_timer_is_enabled_again_unless_the_file_removes_it() {
+    use kubeadm::situation::{IdleState, IdleUnit};
+    let actions = |setting: &str| -> Vec<Action> {
+        let file = ClusterFile::parse(Path::new("c"), &format!("{FILE}{setting}")).unwrap();
+        let cp1 = HostFacts { renews_certificates: Some(true), ..member("cp1", true) };
+        let unit = "kubewright-certs-renewal.timer".into();
+        let idle_units = vec![IdleUnit { unit, state: IdleState::Disabled, consequence: String::new() }];
+        let seen = FleetState {
+            hosts: [cp1, member("w1", false)].map(|found| (found.host_name.clone(), (found, 0))).into(),
+            nodes: vec![KnownNode { name: "cp1".into(), is_ready: true, ..KnownNode::default() }],
+            situations: [("cp1".into(), Summary { idle_units, ..Summary::default() })].into(),
+            ..FleetState::default()
+        };
+        plan(&file, &seen).unwrap().steps.into_iter().map(|step| step.action).collect()
+    };
+    assert_eq!(actions(""), [Action::StartUnits]);
+    assert_eq!(actions("renewCertificates: false\n"), [Action::LeaveCertificates]);
+}
+
+#[test]
 fn control_planes_renew_their_certificates_as_the_file_says() {
     let steps = |setting: &str, found: Option<bool>| -> Vec<(String, Action)> {
         let file = ClusterFile::parse(Path::new("c"), &format!("{FILE}{setting}")).unwrap();

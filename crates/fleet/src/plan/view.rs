@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use cluster::api::endpoint::{join_host_port, parse_host_port};
 use cluster::artifacts::node_labels::ZONE;
-use kubeadm::situation::{Condition, Remark};
+use kubeadm::situation::names::RENEWAL_TIMER;
+use kubeadm::situation::{Condition, IdleUnit, Remark};
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::endpoint::proxy::PORT;
 use lifecycle::settings::KnownNode;
@@ -403,6 +404,19 @@ impl<'a> View<'a> {
         let is_complete = self.node(host).is_some() && found.unfinished.is_none();
         let action = if is_wanted { Action::RenewCertificates } else { Action::LeaveCertificates };
         (is_complete && is_wanted != is_renewed).then(|| Step::new(&host.name, action))
+    }
+
+    /// Returns the step that starts a node's idle timers and services, except a timer that the file removes.
+    pub(super) fn idle_units(&self, host: &HostSpec) -> Option<Step> {
+        self.node(host)?;
+        let idle = self.seen.situations.get(&host.name)?.idle_units.iter();
+        let wanted = idle.filter(|idle| self.file.renews_certificates() || !idle.is(RENEWAL_TIMER));
+        let change = |idle: &IdleUnit| Difference {
+            is_drift: true,
+            ..Difference::new(Kind::Setting, &idle.unit, Some(idle.state.to_string()), Some("enabled".into()))
+        };
+        let changes: Vec<Difference> = wanted.map(change).collect();
+        (!changes.is_empty()).then(|| Step { changes, ..Step::new(&host.name, Action::StartUnits) })
     }
 
     /// Returns the Node of a host that has joined and stays in the cluster.

@@ -1,6 +1,7 @@
 //! What each action of a plan does on its host, except for those in `drained.rs`.
 
 use lifecycle::addons::requests::SizeAddons;
+use lifecycle::agent::requests::StartUnits;
 use lifecycle::backup::Ownership;
 use lifecycle::node::requests::UncordonNode;
 use lifecycle::settings::labels_and_taints::Marks;
@@ -75,6 +76,7 @@ impl Run<'_> {
             (Action::LeaveCertificates, _) => {
                 site.connection.ask(&["certs", "renew", "unschedule"], &[]).map(drop)
             }
+            (Action::StartUnits, _) => site.connection.query(&StartUnits),
             (Action::ScheduleBackups, _) => fleet.schedule_backups(
                 site,
                 if self.order.plan.takes_over { Ownership::TakeOver } else { Ownership::Respect },

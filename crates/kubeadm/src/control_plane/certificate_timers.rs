@@ -19,6 +19,7 @@ use crate::change::{Change, Run};
 use crate::context::event::{Warning, WarningPrefix};
 use crate::observed::kubelet_service::KubeletService;
 use crate::plan::{Plan, RecordError, RunError, Step};
+use crate::situation::IdleUnit;
 use crate::situation::names::{APPROVER_TIMER, RENEWAL_TIMER, SERVER_TLS_BOOTSTRAP};
 
 /// The interval between renewal checks, suited to certificates that are valid for a year.
@@ -98,9 +99,14 @@ pub fn end(host: &dyn Host) -> Result<bool, HostError> {
     end_timer(host, RENEWAL_TIMER)
 }
 
+/// Whether the timer that renews certificates is installed. It may be idle.
+pub fn is_scheduled(host: &dyn Observe) -> Result<bool, HostError> {
+    is_there(host, RENEWAL_TIMER)
+}
+
 /// Whether certificates of this machine are renewed by a timer.
 pub fn is_renewing(host: &dyn Observe) -> Result<bool, HostError> {
-    is_there(host, RENEWAL_TIMER)
+    Ok(is_scheduled(host)? && IdleUnit::observe(host, RENEWAL_TIMER)?.is_none())
 }
 
 /// Plans the timers, as the last step on a new control-plane node.
@@ -140,6 +146,7 @@ mod tests {
 
     use super::*;
     use crate::Environment;
+    use crate::situation::{Feature, Situation};
     use crate::testbed::Testbed;
     use crate::testbed::fake_host::{FakeHost, output};
 
@@ -164,6 +171,19 @@ mod tests {
             assert!(begin(context, EVERY, "/srv/pki").unwrap());
             let unit = String::from_utf8(context.host.read(Path::new(UNIT)).unwrap().unwrap()).unwrap();
             assert!(unit.ends_with(" kubewright certs renew due --cert-dir /srv/pki\n"), "{unit}");
+        });
+    }
+
+    #[test]
+    fn a_disabled_timer_does_not_count_and_is_enabled_again() {
+        const LINK: &str = "/etc/systemd/system/timers.target.wants/kubewright-certs-renewal.timer";
+        Testbed::new(machine()).run(async |context| {
+            let is_listed = async || Situation::observe(context).await.features.contains(&Feature::Renewal);
+            begin(context, EVERY, "").unwrap();
+            assert!(is_listed().await);
+            context.host.remove_file(Path::new(LINK)).unwrap();
+            assert!(!is_listed().await && !is_renewing(context.host).unwrap());
+            assert!(begin(context, EVERY, "").unwrap() && is_listed().await);
         });
     }
 

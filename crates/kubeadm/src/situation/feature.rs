@@ -20,6 +20,7 @@ pub mod names {
     pub const SNAPSHOT_TIMER: &str = "kubewright-etcd-snapshot";
     pub const BACKUP_TIMER: &str = "kubewright-etcd-backup";
     pub const DRILL_TIMER: &str = "kubewright-etcd-drill";
+    pub const PROXY_SERVICE: &str = "kubewright-proxy";
     /// The settings of backups, and what `cluster apply` has brought for them, in the state directory.
     pub const BACKUPS: &str = "backup";
     /// The backups that have not reached their target, in the state directory, with a folder for each cluster.
@@ -170,6 +171,16 @@ impl Feature {
             Self::ClusterFile => Note::Baseline.of(context).exists(host),
             Self::Restored => restored::is_restored(host).unwrap_or(false),
             Self::SelfHosting => self_hosted::is_in_force(context).unwrap_or(false),
+        }
+    }
+
+    /// The timer without which the feature does nothing.
+    pub(super) fn essential_timer(self) -> Option<&'static str> {
+        match self {
+            Self::Renewal => Some(names::RENEWAL_TIMER),
+            Self::Snapshots => Some(names::SNAPSHOT_TIMER),
+            Self::Backups => Some(names::BACKUP_TIMER),
+            _ => None,
         }
     }
 

@@ -13,6 +13,7 @@ mod services;
 mod stored_version;
 #[cfg(test)]
 mod tests;
+mod units;
 
 use std::path::Path;
 use std::time::Duration;
@@ -26,14 +27,16 @@ use cluster::kube::{Client, Connection};
 pub use condition::{ENCRYPTION_PLAN, Unfinished, on_host as unfinished_on_host};
 pub use disagreement::Disagreement;
 pub use feature::{Feature, Owned, names};
-use host::Observe;
 use host::diagnostic::Explain;
+use host::{Diagnostic, Observe};
 pub use operation::{Operation, Row, Rule, Stops};
 pub use permit::Permit;
 use serde::{Deserialize, Serialize};
 pub use services::Launch;
 pub use stored_version::StoredVersion;
 use tokio::time::timeout;
+pub use units::{IdleState, IdleUnit};
+pub(crate) use units::{OWN_UNITS, boot_link};
 
 use crate::Context;
 pub use crate::notes::{Condition, records};
@@ -46,8 +49,10 @@ pub const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The state of this node and its cluster, as far as operations depend on each other.
 #[derive(Clone, Debug, Default)]
 pub struct Situation {
-    /// The features that are on.
+    /// The features that are on, without those whose timer is idle.
     pub features: Vec<Feature>,
+    /// Kubewright's timers and services that are stopped or disabled.
+    pub idle_units: Vec<IdleUnit>,
     /// What has begun and not ended, on this node or in the cluster.
     pub unfinished: Vec<Unfinished>,
     /// Who holds the Leases of the cluster.
@@ -74,17 +79,27 @@ impl Situation {
 
     /// Like [`Self::observe`], with this timeout for the API server and for etcd.
     pub async fn observe_within(context: Context<'_>, limit: Duration) -> Self {
-        let features = Feature::ALL.into_iter().filter(|feature| feature.is_on(context)).collect();
+        let mut unseen = condition::unknown_on_host(context);
+        let idle_units = IdleUnit::observe_all(context.host)
+            .inspect_err(|e| {
+                unseen.push(format!("whether the timers of this node run: {}", Diagnostic::of(e).one_line()))
+            })
+            .unwrap_or_default();
+        let is_idle = |timer| idle_units.iter().any(|idle| idle.is(timer));
+        let works =
+            |feature: &Feature| feature.is_on(context) && !feature.essential_timer().is_some_and(is_idle);
+        let features = Feature::ALL.into_iter().filter(works).collect();
         let foreign = KubeletService::observe(context.host).require_config().err();
         let own_kubelet =
             foreign.map(|it| Remark { message: it.to_string(), help: it.help().unwrap_or_default() });
         let mut situation = Self {
             features,
+            idle_units,
             own_kubelet,
             services: services::observe(context.host),
             unfinished: condition::on_host(context),
             backups: BackupSituation::on_host(context),
-            unseen: condition::unknown_on_host(context),
+            unseen,
             ..Self::default()
         };
         let (of_cluster, with_etcd) = tokio::join!(
@@ -147,6 +162,7 @@ impl Situation {
 #[serde(default, rename_all = "camelCase")]
 pub struct Summary {
     pub features: Vec<String>,
+    pub idle_units: Vec<IdleUnit>,
     pub under_way: Vec<String>,
     pub unfinished: Vec<Remark>,
     pub disagreements: Vec<Remark>,
@@ -173,6 +189,7 @@ impl From<&Situation> for Summary {
         let remark = |message: &str, help: &str| Remark { message: message.into(), help: help.into() };
         Self {
             features: situation.features.iter().map(|feature| feature.owns().name.into()).collect(),
+            idle_units: situation.idle_units.clone(),
             under_way: situation.under_way.clone(),
             services: situation.services.clone(),
             own_kubelet: situation.own_kubelet.clone(),

@@ -216,7 +216,7 @@ fn lacks_ipv6_forwarding(host: &dyn Observe) -> bool {
 fn renews_certificates(host: &dyn Observe) -> Option<bool> {
     let can_renew =
         this_node::has_control_plane(host) && host.service_manager() == Some(ServiceManager::Systemd);
-    can_renew.then(|| certificate_timers::is_renewing(host).ok()).flatten()
+    can_renew.then(|| certificate_timers::is_scheduled(host).ok()).flatten()
 }
 
 /// Whether a machine without kubeadm's node files runs a cluster component.

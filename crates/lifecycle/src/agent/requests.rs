@@ -66,6 +66,20 @@ impl Request for RenewUnits {
     }
 }
 
+/// Enables and starts Kubewright's timers and services that are stopped or disabled.
+#[derive(Serialize, Deserialize)]
+pub struct StartUnits;
+
+impl Request for StartUnits {
+    type Answer = ();
+    const NAME: &str = "startUnits";
+    const DOING: &str = "starting its timers and services";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(unit::start_idle(agent.context.host)?)
+    }
+}
+
 /// Returns the administrator's kubeconfig in a form that works on other machines.
 #[derive(Serialize, Deserialize)]
 pub struct ReadKubeconfig;

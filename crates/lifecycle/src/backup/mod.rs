@@ -55,7 +55,7 @@ pub(crate) use send::SENDING;
 pub use send::{Occasion, Sent, send};
 pub use sender::Ownership;
 pub use settings::{Destination, Place, Schedule, Settings};
-pub use timers::{are_running, hasten};
+pub use timers::{are_installed, hasten};
 pub use unschedule::end;
 
 /// The UID of this node's cluster.

@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use host::service::is_active;
 use host::{Diagnostic, ShellWord};
 use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::observed::etcd::access;
-use kubeadm::situation::names::BACKUP_TIMER;
 use tokio::time::timeout;
 
 use super::folder::{Finding, is_young};
@@ -37,8 +35,6 @@ pub struct Copies {
     pub has_outdated_sender: bool,
     /// Whether another instance of the cluster has taken over the folder.
     pub is_taken_over: bool,
-    /// Whether the timer that sends is known not to run.
-    pub is_timer_stopped: bool,
     /// Set if etcd holds another cluster than that of the schedule.
     pub data_loss: Option<DataLoss>,
     /// Whether etcd does not say which cluster it holds, so that a loss of data would not show.
@@ -113,7 +109,6 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies>
         is_newest_unchecked: finding == Some(Finding::Unchecked),
         has_outdated_sender: own_folder.is_some_and(|folder| has_outdated_sender(folder, &schedule, now)),
         is_taken_over,
-        is_timer_stopped: matches!(is_active(context.host, &format!("{BACKUP_TIMER}.timer")), Ok(false)),
         is_cluster_unseen: running.is_none(),
         data_loss: running
             .filter(|uid| *uid != cluster)

@@ -27,9 +27,10 @@ pub(super) fn end(context: Context<'_>) -> Result<bool, HostError> {
     Ok(timer::end(context.host, BACKUP_TIMER)? | timer::end(context.host, DRILL_TIMER)?)
 }
 
-/// Whether the timers of this policy run.
-pub fn are_running(host: &dyn Observe, policy: &BackupPolicy) -> Result<bool, HostError> {
-    Ok(sending(policy).is_running(host)? && drilling(policy).map_or(Ok(true), |it| it.is_running(host))?)
+/// Whether the timers of this policy are installed.
+pub fn are_installed(host: &dyn Observe, policy: &BackupPolicy) -> Result<bool, HostError> {
+    Ok(sending(policy).is_installed(host)?
+        && drilling(policy).map_or(Ok(true), |it| it.is_installed(host))?)
 }
 
 /// Lets the timer look within a minute whether a backup is due, as after an upgrade. If this fails, it looks later.

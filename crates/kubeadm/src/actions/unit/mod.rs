@@ -12,7 +12,10 @@ use std::ffi::{OsStr, OsString};
 use std::fmt::Display;
 use std::path::Path;
 
+use host::action::Action;
 use host::portable::os_string;
+use host::service::ServiceAction;
+use host::{Host, HostError};
 
 pub use passed_on::passed_on;
 pub(crate) use program::forget as forget_program;
@@ -20,6 +23,8 @@ pub use program::{SHARED_DIRECTORY, exposed, install as install_program};
 pub use renew::renew;
 pub use resuming::ResumingService;
 pub(crate) use variables::Variables;
+
+use crate::situation::{IdleState, IdleUnit};
 
 /// The directory for units that do not come from a package.
 pub const DIRECTORY: &str = cluster::artifacts::layout::SYSTEMD_UNITS_DIR;
@@ -81,6 +86,17 @@ impl Unit {
     pub fn text(self) -> String {
         self.0
     }
+}
+
+/// Enables and starts the permanent units that are idle.
+pub fn start_idle(host: &dyn Host) -> Result<(), HostError> {
+    for IdleUnit { unit, state, .. } in IdleUnit::observe_all(host)? {
+        host.act(Action::Enable(&unit))?;
+        if state != IdleState::Disabled {
+            host.service(ServiceAction::Start, &unit)?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether a word needs no quoting anywhere in a unit.

@@ -9,26 +9,14 @@ use host::files::FileSpec;
 use host::{Host, HostError};
 
 use super::{DIRECTORY, program};
-
-/// The permanent services and their commands. The upgrade guard is not listed, because it ends with its upgrade.
-const STAYING: [(&str, &str); 9] = [
-    ("kubewright-approver.service", " kubewright certs kubelet-serving approve"),
-    ("kubewright-certs-renewal.service", " kubewright certs renew due"),
-    ("kubewright-doctor.service", " kubewright doctor notify"),
-    ("kubewright-endpoint-refresh.service", " kubewright endpoint proxy refresh"),
-    ("kubewright-proxy.service", " kubewright endpoint proxy run"),
-    ("kubewright-etcd-snapshot.service", " kubewright etcd snapshot save"),
-    ("kubewright-etcd-backup.service", " kubewright etcd snapshot send"),
-    ("kubewright-etcd-drill.service", " kubewright etcd drill"),
-    ("kubewright-selfhosting.service", " kubewright alpha selfhosting"),
-];
+use crate::situation::OWN_UNITS;
 
 /// Points units at this binary if theirs can be changed by users other than root, or is a copy of an earlier release. Their
 /// arguments are kept.
 pub fn renew(host: &dyn Host) -> Result<(), HostError> {
     let mut is_changed = false;
-    for (name, command) in STAYING {
-        let path = Path::new(DIRECTORY).join(name);
+    for (name, command) in OWN_UNITS.iter().filter_map(|unit| Some((unit.name, unit.command?))) {
+        let path = Path::new(DIRECTORY).join(format!("{name}.service"));
         let Some(text) = host.read(&path)?.and_then(|text| String::from_utf8(text).ok()) else { continue };
         let Some(former) = program_of(&text, command) else { continue };
         if program::stays(host, Path::new(former))? {
@@ -53,7 +41,7 @@ pub fn renew(host: &dyn Host) -> Result<(), HostError> {
 /// The binary of a unit, if the unit runs this command.
 fn program_of<'a>(text: &'a str, command: &str) -> Option<&'a str> {
     let started = text.lines().find_map(|line| line.strip_prefix("ExecStart=@"))?;
-    started.split_once(command).map(|(program, _)| program)
+    started.split_once(&format!(" kubewright {command}")).map(|(program, _)| program)
 }
 
 #[cfg(test)]
@@ -62,7 +50,6 @@ mod tests {
 
     use super::*;
     use crate::plan::overlay::Overlay;
-    use crate::situation::Feature;
     use crate::testbed::fake_host::FakeHost;
 
     /// The text that the first release wrote.
@@ -70,14 +57,6 @@ mod tests {
         format!(
             "[Unit]\nDescription=Does it\n\n[Service]\nType=oneshot\nExecStart=@{program} kubewright {words}\n"
         )
-    }
-
-    #[test]
-    fn the_timers_of_all_features_are_listed() {
-        for timer in Feature::ALL.iter().flat_map(|it| [it.owns().timers, it.owns().lasting_timers].concat())
-        {
-            assert!(STAYING.iter().any(|(name, _)| *name == format!("{timer}.service")), "{timer}");
-        }
     }
 
     #[test]

@@ -7,12 +7,13 @@ use std::time::Duration;
 use cluster::artifacts::layout::STATE_DIR;
 use host::action::Action;
 use host::files::FileSpec;
-use host::service::{ServiceAction, ServiceManager, is_active, is_loaded};
+use host::service::{ServiceAction, ServiceManager, is_loaded};
 use host::{Host, HostError, Observe};
 
 use super::{DIRECTORY, Unit, Variables, program, proof, renew, words_of};
 use crate::Context;
 use crate::observed::private_place;
+use crate::situation::{IdleUnit, boot_link};
 
 const HOME: &str = "HOME";
 /// The target that starts timers at boot.
@@ -67,9 +68,9 @@ impl Timer {
             host.write_file(&FileSpec::new(path, 0o644, unit.text().as_bytes()))?;
         }
         // `systemctl enable` makes the same link, but also reloads all units. That takes half a second on a node with Pods.
-        let links = Path::new(DIRECTORY).join(format!("{TIMERS_TARGET}.wants"));
-        host.create_directories(&links, 0o755)?;
-        host.replace_link(&links.join(unit(self.name)), &timer)?;
+        let link = boot_link(TIMERS_TARGET, &unit(self.name));
+        host.create_directories(link.parent().unwrap_or(&link), 0o755)?;
+        host.replace_link(&link, &timer)?;
         if is_replaced || !is_loaded(host, &format!("{}.service", self.name)) {
             host.act(Action::ReloadUnits)?;
         }
@@ -78,15 +79,19 @@ impl Timer {
         renew(host)
     }
 
-    /// Whether the timer is running already, with the same command and schedule.
+    /// Whether the timer runs already, also after a reboot, with the same command and schedule.
     pub fn is_running(&self, host: &dyn Observe) -> Result<bool, HostError> {
+        Ok(self.is_installed(host)? && IdleUnit::observe(host, self.name)?.is_none())
+    }
+
+    /// Whether the timer has its units, with the same command and schedule.
+    pub fn is_installed(&self, host: &dyn Observe) -> Result<bool, HostError> {
         let [service, timer] = files(self.name);
         let (Some(service), Some(timer)) = (host.read(&service)?, host.read(&timer)?) else {
             return Ok(false);
         };
-        let is_same = words_of(&String::from_utf8_lossy(&service)).as_ref() == Some(&self.words)
-            && timer == self.timer().text().as_bytes();
-        Ok(is_same && is_active(host, &unit(self.name))?)
+        Ok(words_of(&String::from_utf8_lossy(&service)).as_ref() == Some(&self.words)
+            && timer == self.timer().text().as_bytes())
     }
 
     /// Whether [`Self::begin`] would change nothing that matters. `HOME` alone does not, so the units of earlier releases stay.

@@ -138,25 +138,17 @@ fn copies(look: &Look<'_>) -> Vec<Fault> {
         cause(format!(
             "the newest backup in {place} could not be read back, so it may be of no use, and none is deleted"
         ))
-    } else if copies.is_timer_stopped {
-        Fault::note(Part::Administration, BACKUPS, "the timer that sends this node's backups does not run")
     } else if silence.is_some() {
         Fault::note(Part::Administration, BACKUPS, format!("{place} does not say which backups it has"))
     } else {
         return Vec::new();
     };
-    let steps = if copies.is_timer_stopped {
-        vec![Step::repair("start the timer", "systemctl enable --now kubewright-etcd-backup.timer")]
-    } else {
-        vec![
-            Step::inspection(
-                "read the timer's messages",
-                "journalctl -u kubewright-etcd-backup -n 50 --no-pager",
-            ),
-            Step::repair("send a backup now, or see why that fails", SEND),
-        ]
-    };
-    vec![fault.seen_if(silence).advise_all(steps)]
+    vec![
+        fault
+            .seen_if(silence)
+            .inspect("read the timer's messages", "journalctl -u kubewright-etcd-backup -n 50 --no-pager")
+            .repair("send a backup now, or see why that fails", SEND),
+    ]
 }
 
 fn keys(look: &Look<'_>) -> Vec<Fault> {

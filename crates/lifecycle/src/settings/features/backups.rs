@@ -40,8 +40,8 @@ impl BackupOrder {
             Err(BackupError::Host(e)) => return Err(e.into()),
             loaded => loaded.unwrap_or_default(),
         };
-        let is_running =
-            schedule.as_ref().map_or(Ok(false), |it| backup::are_running(context.host, &it.policy))?;
+        let has_timers =
+            schedule.as_ref().map_or(Ok(false), |it| backup::are_installed(context.host, &it.policy))?;
         let (host, present) = (context.host, schedule.map(|schedule| schedule.settings(context)));
         let duration = |duration| GoDuration::from(duration).to_string();
         let values = |it: &Settings| {
@@ -61,7 +61,7 @@ impl BackupOrder {
             .zip(values(&present))
             .filter(|(wanted, found)| wanted != found);
         let mut changes: Vec<Altered> = differing.map(|(wanted, (_, from))| altered(wanted, from)).collect();
-        if !is_running && changes.is_empty() {
+        if !has_timers && changes.is_empty() {
             changes.extend(values(&self.settings).into_iter().take(1).map(|it| altered(it, None)));
         }
         let Place { credentials, trust, .. } = &present.place;
