@@ -30,9 +30,11 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::configured::ConfiguredManifests;
+use super::connections::{self, ConnectionView};
 use super::fix;
 use super::kubectl_config::{self, KubectlAnswer, KubectlConfig};
 use super::objects::Objects;
+use super::own_node::OwnNode;
 use super::unseen::FailedObservations;
 use crate::etcd::utility::{self, UtilityShortage};
 use crate::function_check::FunctionReport;
@@ -58,11 +60,15 @@ pub(super) struct Look<'a> {
     pub kubectl_reaches_cluster: bool,
     pub whereabouts: Whereabouts,
     pub kubelet: KubeletView,
+    /// `None` if the kubelet's credentials have got no response.
+    pub own_node: Option<OwnNode>,
     /// Where the kubelet expects the container runtime.
     pub endpoint: String,
     pub runtime: Result<RuntimeView, cri::Error>,
     /// The static Pods whose manifests are on this node and readable by this user.
     pub components: Vec<ComponentView>,
+    /// The components that do not reach the API server.
+    pub cut_off: Vec<ConnectionView>,
     /// What this node lacks to restore a snapshot of etcd without a network.
     pub restore_shortage: Option<UtilityShortage>,
     pub configured: ConfiguredManifests,
@@ -247,14 +253,29 @@ impl<'a> Look<'a> {
             let found = complaints.iter().find(|(component, _)| *component == view.component);
             view.complaint = found.map(|(_, complaint)| complaint.clone());
         }
-        let (events_etcd, etcd_hosts, discovery_refusal) =
-            tokio::join!(events::observe(host), etcd_hosts(host, &failed), async {
+        let (events_etcd, etcd_hosts, discovery_refusal, own_node, cut_off) = tokio::join!(
+            events::observe(host),
+            etcd_hosts(host, &failed),
+            async {
                 objects.as_ref().filter(|_| status.has_control_plane)?;
                 let refusal = discovery_refusal(host, &status.kubeconfig, patience).await;
                 refusal
                     .inspect_err(|reason| failed.add("whether nodes can join with a token", reason))
                     .ok()?
-            });
+            },
+            async {
+                node.as_ref().filter(|_| endpoint_complaint.is_none())?;
+                OwnNode::observe(context, patience).await
+            },
+            async {
+                // This node's components cannot reach its API server if that is down.
+                let is_down = complaints.iter().any(|(component, _)| *component == Component::KubeApiServer);
+                match client.filter(|_| !is_down) {
+                    Some(client) => connections::cut_off(host, client, &components, patience, &failed).await,
+                    None => Vec::new(),
+                }
+            },
+        );
         let service = KubeletService::observe(host);
         let config_maps = objects.as_ref().and_then(|objects| objects.config_maps.as_ref());
         let configured = match (&node, config_maps) {
@@ -290,6 +311,8 @@ impl<'a> Look<'a> {
             endpoint,
             runtime,
             components,
+            cut_off,
+            own_node,
             restore_shortage,
             events_etcd,
             etcd_hosts,

@@ -13,6 +13,7 @@
 mod advice;
 mod chain;
 mod configured;
+mod connections;
 mod events_override;
 mod fault;
 pub mod fix;
@@ -21,6 +22,7 @@ mod kubectl_config;
 mod load;
 mod look;
 mod objects;
+mod own_node;
 mod part;
 mod pressure;
 pub mod report;
@@ -119,7 +121,7 @@ async fn diagnose_to_depth(
         .as_ref()
         .err()
         .map(|e| format!("the lost files of this node: {}", Diagnostic::of(e).one_line()));
-    let status = status::status(context, request).await;
+    let mut status = status::status(context, request).await;
     let client = match status.cluster {
         Ok(_) => status::client(context, request).await.ok(),
         Err(_) => None,
@@ -133,7 +135,12 @@ async fn diagnose_to_depth(
     let causes = causes(table, &look);
     let mut unseen: Vec<String> = unseen::list(&look).into_iter().chain(unread).collect();
     unseen::add_failed_reads(context.host, &mut unseen);
-    let Look { node, events_etcd, .. } = look;
+    let Look { node, events_etcd, cut_off, .. } = look;
+    // The kubelet's probes pass without an API server.
+    for component in status.cluster.iter_mut().flat_map(|view| &mut view.components) {
+        let is_own = Some(&component.node) == node.as_ref();
+        component.is_ready &= !(is_own && cut_off.iter().any(|it| it.component.name() == component.name));
+    }
     Diagnosis { node, events_etcd, causes, unseen, status }
 }
 

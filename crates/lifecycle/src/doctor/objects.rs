@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use jiff::Timestamp;
-use kubeadm::network::{Kubelet, Traffic};
+use kubeadm::network::{Kubelet, Traffic, UnenforcedPolicies};
 use kubeadm::observed::node_object::created;
 use kubeadm::observed::workload_hold::WorkloadHold;
 use serde_json::Value;
@@ -28,7 +28,7 @@ const TRIED: usize = 100;
 
 /// Objects by kind. `None` means that they could not be listed, for example for lack of permission.
 pub(super) struct Objects {
-    /// The Pods in `kube-system`. DaemonSets, Deployments, Services and ConfigMaps are also from that namespace.
+    /// The Pods in `kube-system`. DaemonSets, Deployments, Services, ConfigMaps and Leases are also from that namespace.
     pub pods: Option<Vec<SystemPod>>,
     /// The Pods on this node, from all namespaces.
     pub own_pods: Option<Vec<Value>>,
@@ -36,6 +36,8 @@ pub(super) struct Objects {
     pub deployments: Option<Vec<Value>>,
     pub services: Option<Vec<Value>>,
     pub config_maps: Option<Vec<Value>>,
+    pub leases: Option<Vec<Value>>,
+    pub unenforced_policies: Option<UnenforcedPolicies>,
     pub requests: Option<Vec<OpenRequest>>,
     /// The APIServices, including aggregated APIs.
     pub api_services: Option<Vec<Value>>,
@@ -168,6 +170,13 @@ impl Objects {
             deployments: list("apps/v1", "Deployment", KUBE_SYSTEM).await,
             services: list("v1", "Service", KUBE_SYSTEM).await,
             config_maps: list("v1", "ConfigMap", KUBE_SYSTEM).await,
+            leases: list("coordination.k8s.io/v1", "Lease", KUBE_SYSTEM).await,
+            unenforced_policies: failed
+                .unless_failed(
+                    "whether NetworkPolicies are enforced",
+                    UnenforcedPolicies::observe(client).await,
+                )
+                .flatten(),
             requests: failed.unless_failed("the certificate signing requests", requests),
             api_services: list("apiregistration.k8s.io/v1", "APIService", "").await,
             storage: if has_zones(nodes) {

@@ -13,6 +13,8 @@ pub(super) struct SystemPod {
     /// The label `k8s-app`.
     pub app: String,
     pub is_of_control_plane: bool,
+    /// The component takes part in a leader election, with the Lease that has its name.
+    pub uses_lease: bool,
     pub node: Option<String>,
     pub created: Option<Timestamp>,
     /// Why the Pod is not ready; `None` if it is.
@@ -38,6 +40,7 @@ impl From<&Value> for SystemPod {
             name: text(&metadata["name"]).unwrap_or_default(),
             app: text(&metadata["labels"]["k8s-app"]).unwrap_or_default(),
             is_of_control_plane: metadata["labels"]["tier"] == "control-plane",
+            uses_lease: uses_lease(pod),
             node: text(&pod["spec"]["nodeName"]),
             created: created(pod),
             trouble: (!is_ready(pod)).then(|| trouble(pod)),
@@ -49,4 +52,18 @@ impl From<&Value> for SystemPod {
             limited: LimitedContainer::all_of(pod),
         }
     }
+}
+
+fn uses_lease(pod: &Value) -> bool {
+    let container = &pod["spec"]["containers"][0];
+    let words = ["command", "args"].into_iter().filter_map(|field| container[field].as_array()).flatten();
+    // A configuration file or a further flag may name another Lease.
+    let is_relevant = |word: &&str| {
+        *word == "--leader-elect"
+            || ["--leader-elect=", "--leader-elect-resource", "--config="]
+                .iter()
+                .any(|it| word.starts_with(it))
+    };
+    let words: Vec<&str> = words.filter_map(Value::as_str).filter(is_relevant).collect();
+    words == ["--leader-elect=true"]
 }

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod advice;
+mod cut_off;
 mod dns;
 mod events_etcd;
 mod function;
@@ -30,11 +31,13 @@ use kubeadm::testbed::{Testbed, now};
 use serde_json::{Value, json};
 
 use super::configured::ConfiguredManifests;
+use super::connections::ConnectionView;
 use super::fault::Fault;
 use super::kubectl_config::{FileReferences, KubectlConfig};
 use super::load::Load;
 use super::look::{Complaint, ComponentView, KubeletView, Look, RuntimeView};
 use super::objects::{Objects, OpenRequest, Storage, Webhook};
+use super::own_node::OwnNode;
 use super::system_pod::SystemPod;
 use super::unseen::{self, FailedObservations};
 use super::{causes, rules};
@@ -57,6 +60,8 @@ struct Case {
     endpoint: &'static str,
     unreachable: Option<cri::Error>,
     components: Vec<ComponentView>,
+    cut_off: Vec<ConnectionView>,
+    own_node: Option<OwnNode>,
     restore_shortage: Option<UtilityShortage>,
     configured: ConfiguredManifests,
     now: jiff::Timestamp,
@@ -133,6 +138,8 @@ fn healthy() -> Case {
         endpoint: cri::endpoint::CONTAINERD,
         unreachable: None,
         components: Vec::new(),
+        cut_off: Vec::new(),
+        own_node: None,
         restore_shortage: None,
         events_etcd: None,
         etcd_hosts: Vec::new(),
@@ -149,6 +156,8 @@ fn healthy() -> Case {
             deployments: Some(Vec::new()),
             services: Some(Vec::new()),
             config_maps: Some(Vec::new()),
+            leases: Some(Vec::new()),
+            unenforced_policies: None,
             requests: Some(Vec::new()),
             api_services: Some(Vec::new()),
             storage: None,
@@ -194,6 +203,8 @@ fn diagnosis(case: Case) -> (Vec<Fault>, Vec<String>) {
             None => Ok(RuntimeView { missing: case.missing, missing_images: Vec::new() }),
         },
         components: case.components,
+        cut_off: case.cut_off,
+        own_node: case.own_node,
         restore_shortage: case.restore_shortage,
         events_etcd: case.events_etcd,
         etcd_hosts: case.etcd_hosts,

@@ -7,6 +7,7 @@ mod backups;
 mod certificates;
 mod cluster;
 mod configuration;
+mod controllers;
 mod dns;
 mod etcd;
 pub(super) mod files;
@@ -21,11 +22,13 @@ mod pace;
 mod planned_stops;
 mod plugins;
 mod proxy_versions;
+mod registration;
 mod runtime;
 mod services;
 mod size;
 mod snapshots;
 mod static_pods;
+mod units;
 mod volumes;
 mod windows;
 mod windows_host;
@@ -48,7 +51,9 @@ pub(super) const LINUX: &Rules = &[
     files::RULES,
     kubelet::RULES,
     addresses::RULES,
+    registration::RULES,
     static_pods::RULES,
+    controllers::RULES,
     configuration::RULES,
     certificates::RULES,
     kubeconfigs::RULES,
@@ -64,6 +69,7 @@ pub(super) const LINUX: &Rules = &[
     volumes::RULES,
     size::RULES,
     administration::RULES,
+    units::RULES,
     snapshots::RULES,
     planned_stops::RULES,
     backups::RULES,
@@ -72,8 +78,15 @@ pub(super) const LINUX: &Rules = &[
 ];
 
 /// The rules on a machine with Windows: its own, and those that read no file or service of Linux.
-pub(super) const WINDOWS: &Rules =
-    &[windows_host::RULES, nodes::RULES, windows::RULES, cluster::RULES, administration::RULES, age::RULES];
+pub(super) const WINDOWS: &Rules = &[
+    windows_host::RULES,
+    registration::RULES,
+    nodes::RULES,
+    windows::RULES,
+    cluster::RULES,
+    administration::RULES,
+    age::RULES,
+];
 
 /// Runs rules. The faults are in no particular order.
 pub(super) fn apply(rules: &Rules, look: &Look<'_>) -> Vec<Fault> {

@@ -7,10 +7,12 @@ use host::{Code, ShellWord};
 use jiff::{SignedDuration, Timestamp};
 use kubeadm::network::Kubelet;
 
+use super::static_pods::read_log;
 use super::{Rule, windows};
 use crate::doctor::advice::{Step, StepPlace};
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
+use crate::doctor::own_node::OwnNode;
 use crate::doctor::part::Part;
 use crate::status::{Component, Node};
 
@@ -26,6 +28,14 @@ pub(super) fn nodes<'a>(look: &'a Look<'_>) -> &'a [Node] {
     look.status.cluster.as_ref().map(|view| view.nodes.as_slice()).unwrap_or_default()
 }
 
+/// Like [`nodes`]. A worker that cannot list them still knows its own.
+fn visible<'a>(look: &'a Look<'_>) -> &'a [Node] {
+    match (&look.status.cluster, look.own_node.as_ref().and_then(OwnNode::node)) {
+        (Err(_), Some(own)) => std::slice::from_ref(own),
+        _ => nodes(look),
+    }
+}
+
 /// ` for 50 h`
 fn lasting(since: Option<Timestamp>, now: Timestamp) -> String {
     let passed = since.map_or(SignedDuration::ZERO, |since| now.duration_since(since));
@@ -37,17 +47,22 @@ fn diagnose(node: &str) -> Step {
     Step::inspection("find the cause", "kubewright doctor").on(StepPlace::Node(node.into()))
 }
 
-fn describe(node: &str) -> Step {
-    Step::inspection("see what it reports", format!("kubectl describe node {}", ShellWord::new(node)))
+fn describe(look: &Look<'_>, node: &str) -> Step {
+    let step =
+        Step::inspection("see what it reports", format!("kubectl describe node {}", ShellWord::new(node)));
+    if look.status.cluster.is_ok() { step } else { step.on(StepPlace::ControlPlane) }
 }
 
 fn states(look: &Look<'_>) -> Vec<Fault> {
     let fault = |node: &Node| {
         let name = &node.name;
         let lasting = lasting(node.since, look.now);
+        let is_own = look.own_node.is_some() && look.node.as_ref() == Some(name);
         let fault = match &node.state {
             Kubelet::Ready => return None,
             Kubelet::NotReady(_) if windows::is_starting(look, node) => return None,
+            // The rule for this node's registration knows more.
+            Kubelet::Lost if is_own => return None,
             Kubelet::Lost => {
                 let message = format!("node {name} has not reported{lasting}");
                 Fault::effect(Part::Node, Code("doctor.node-lost"), message)
@@ -63,33 +78,42 @@ fn states(look: &Look<'_>) -> Vec<Fault> {
                 let message = format!("node {name} is not ready{lasting}");
                 Fault::effect(Part::Node, Code("doctor.node-not-ready"), message)
                     .seen(reason)
-                    .advise(diagnose(name))
-                    .advise(describe(name))
+                    .advise(if is_own {
+                        Step::decision("correct what the kubelet reports")
+                    } else {
+                        diagnose(name)
+                    })
+                    .advise(describe(look, name))
             }
         };
         Some(fault.on(name))
     };
-    nodes(look).iter().filter_map(fault).collect()
+    visible(look).iter().filter_map(fault).collect()
 }
 
-/// Control-plane components on other nodes. For this node, the rules for static Pods give more detail.
+/// Control-plane components whose Pods are not ready.
 fn components(look: &Look<'_>) -> Vec<Fault> {
     let all = look.status.cluster.as_ref().map(|view| view.components.as_slice()).unwrap_or_default();
-    let failing =
-        all.iter().filter(|component| !component.is_ready && Some(&component.node) != look.node.as_ref());
     let fault = |component: &Component| {
         let Component { name, node, restarts, .. } = component;
         let is_new = component.since.is_some_and(|since| look.now.duration_since(since) < BEGINNING);
-        let code = Code("doctor.component-failing");
+        let (code, is_own) = (Code("doctor.component-failing"), look.node.as_ref() == Some(node));
+        // This node's components were asked directly. Their Pods matter only if they stay unready for a reason that was not found.
+        if is_own
+            && (is_new
+                || look.components.iter().any(|it| it.component.name() == name && it.complaint.is_some()))
+        {
+            return None;
+        }
         // Allow one restart: a new etcd member may start before the others know it.
         if is_new && *restarts <= 1 {
-            return Fault::note(Part::Node, code, format!("{name} on {node} is starting")).on(node);
+            return Some(Fault::note(Part::Node, code, format!("{name} on {node} is starting")).on(node));
         }
-        Fault::effect(Part::Node, code, format!("{name} on {node} is not ready, after {restarts} restarts"))
-            .on(node)
-            .advise(diagnose(node))
+        let message = format!("{name} on {node} is not ready, after {restarts} restarts");
+        let step = if is_own { read_log(name) } else { diagnose(node) };
+        Some(Fault::effect(Part::Node, code, message).on(node).advise(step))
     };
-    failing.map(fault).collect()
+    all.iter().filter(|component| !component.is_ready).filter_map(fault).collect()
 }
 
 fn pressures(look: &Look<'_>) -> Vec<Fault> {
@@ -97,10 +121,10 @@ fn pressures(look: &Look<'_>) -> Vec<Fault> {
         let message = format!("node {}: {pressure}, so it gets no new Pods", node.name);
         Fault::cause(Part::Node, Code("doctor.node-pressure"), message)
             .on(&node.name)
-            .advise(describe(&node.name))
+            .advise(describe(look, &node.name))
             .decide("free what is short")
     };
-    nodes(look).iter().flat_map(|node| node.pressures.iter().map(move |it| fault(node, it))).collect()
+    visible(look).iter().flat_map(|node| node.pressures.iter().map(move |it| fault(node, it))).collect()
 }
 
 fn cordons(look: &Look<'_>) -> Vec<Fault> {
@@ -216,5 +240,5 @@ fn uninitialized(look: &Look<'_>) -> Vec<Fault> {
             "install the cloud controller manager of your provider, or remove --cloud-provider=external from the kubelet",
         )
     };
-    nodes(look).iter().filter(|node| node.is_uninitialized).map(fault).collect()
+    visible(look).iter().filter(|node| node.is_uninitialized).map(fault).collect()
 }

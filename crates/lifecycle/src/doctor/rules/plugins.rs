@@ -5,11 +5,17 @@ use kubeadm::network;
 use serde_json::Value;
 
 use super::Rule;
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] = &[host_ports, way_back];
+pub(super) const RULES: &[Rule] =
+    &[host_ports, way_back, |look| ignored_policies(look).into_iter().collect()];
+
+/// The CNI plugins that are known to enforce no NetworkPolicy.
+const WITHOUT_POLICIES: [&str; 8] =
+    ["bridge", "ptp", "flannel", "portmap", "bandwidth", "firewall", "tuning", "loopback"];
 
 /// The plugins that the runtime runs for each Pod, in their order.
 fn plugins(look: &Look<'_>) -> Vec<Value> {
@@ -65,4 +71,26 @@ fn way_back(look: &Look<'_>) -> Vec<Fault> {
     let message = "Pods on this node do not reach themselves through their Service: the bridge of the Pod network has no hairpin mode";
     let help = "if Pods need that, set hairpinMode: true in /etc/cni/net.d, or where the network plugin gets its configuration from";
     vec![Fault::note(Part::Pods, Code("doctor.hairpin"), message).decide(help)]
+}
+
+/// Many charts bring policies that nobody has asked for, so this is no error.
+fn ignored_policies(look: &Look<'_>) -> Option<Fault> {
+    const NAMED: usize = 5;
+    let policies = look.objects.as_ref()?.unenforced_policies.as_ref()?;
+    let network = if policies.is_flannel {
+        "Flannel"
+    } else {
+        let plugins = plugins(look);
+        let is_plain = |plugin: &Value| WITHOUT_POLICIES.iter().any(|name| plugin["type"] == *name);
+        (!plugins.is_empty() && plugins.iter().all(is_plain)).then_some("the Pod network of this node")?
+    };
+    let names = Vec::from_iter(policies.names.iter().take(NAMED).map(String::as_str)).join(", ");
+    let more = if policies.names.len() > NAMED { " and more" } else { "" };
+    let message = format!("NetworkPolicies are not enforced, because {network} ignores them: {names}{more}");
+    let help = "switch to Cilium or Calico: docs/guides/pod-networks.md, \"Switch to another plugin\"";
+    Some(
+        Fault::note(Part::Pods, Code("doctor.policies-ignored"), message).decide(help).advise(
+            Step::alternative("or install a policy controller beside it, such as kube-network-policies"),
+        ),
+    )
 }

@@ -199,11 +199,8 @@ fn failing(look: &Look<'_>) -> Vec<Fault> {
             );
         }
         let said = view.last_words.as_ref().map(|last| format!("its last log line: {}", last.line));
-        let read_log = match (&view.container, &said) {
-            (Some(_), Some(_)) => Step::inspection(
-                "read its log",
-                format!("tail -n 20 /var/log/pods/kube-system_{name}-*/{name}/*.log"),
-            ),
+        let inspection = match (&view.container, &said) {
+            (Some(_), Some(_)) => read_log(name),
             _ => Step::inspection("read the kubelet's log", "journalctl -u kubelet -n 50 --no-pager"),
         };
         let fault = fault.seen_if(said).slowness_if(view.is_slow());
@@ -211,12 +208,18 @@ fn failing(look: &Look<'_>) -> Vec<Fault> {
         let for_damaged_data = if is_stopped_etcd { damaged_data_advice(look) } else { Vec::new() };
         Some(
             fault
-                .advise(read_log)
+                .advise(inspection)
                 .decide(format!("correct what the log shows, for example in {path}"))
                 .advise_all(for_damaged_data),
         )
     };
     look.components.iter().filter_map(fault).collect()
+}
+
+/// The step that shows the log of a component of this node.
+pub(super) fn read_log(name: &str) -> Step {
+    let name = ShellWord::new(name);
+    Step::inspection("read its log", format!("tail -n 20 /var/log/pods/kube-system_{name}-*/{name}/*.log"))
 }
 
 /// The line in which the kubelet says why it does not accept the manifest of a component that does not run.
