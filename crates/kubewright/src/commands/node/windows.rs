@@ -11,7 +11,7 @@ use crate::cli::{Flags, names};
 use crate::commands::{Command, Failure, bundle, wait};
 
 /// The flags that choose a source other than a bundle, or that change something which only Linux has.
-const OF_LINUX: [&str; 20] = [
+const OF_LINUX: [&str; 21] = [
     names::BIN_DIR.text(),
     names::CRICTL.text(),
     names::HTTP_PROXY.text(),
