@@ -1,17 +1,23 @@
 //! Builds the arguments with which `ssh` reaches a host, directly or through jump hosts.
 
 use std::path::Path;
+use std::sync::LazyLock;
+use std::time::SystemTime;
 
 use host::ShellWord;
 use sha2::{Digest, Sha256};
 
 use crate::file::{HostSpec, Ssh};
 
-/// Options for every connection: never prompt, and share one connection among all commands.
+/// Identifies this run. The next run shares no connection with it, because a name may lead to another machine by then: `~/.ssh/config`,
+/// the environment of a `ProxyCommand`, or a VPN may have changed.
+static THIS_RUN: LazyLock<(u32, SystemTime)> = LazyLock::new(|| (std::process::id(), SystemTime::now()));
+
+/// Options for every connection: never prompt, and share one connection among all commands of a run.
 const OPTIONS: [&str; 5] = [
     "-oBatchMode=yes",
     "-oControlMaster=auto",
-    "-oControlPersist=60",
+    "-oControlPersist=15",
     "-oForwardX11=no",
     "-oForwardAgent=no",
 ];
@@ -56,8 +62,9 @@ const USUAL_KEYS: [&str; 5] = ["id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519"
 /// Returns all arguments of `ssh` except the command. `sockets` is the directory for control sockets.
 pub(super) fn words(host: &HostSpec, sockets: &Path) -> Vec<String> {
     let ssh = &host.ssh;
+    let destination = ssh.address.as_ref().unwrap_or(&host.name);
     let mut words: Vec<String> = OF_HOST.iter().chain(&OPTIONS).map(|option| (*option).to_owned()).collect();
-    words.push(socket(sockets, &(&ssh.jump, &ssh.key, &ssh.options)));
+    words.push(socket(sockets, &(destination, &ssh.jump, &ssh.key, &ssh.options)));
     words.extend(ssh.options.iter().map(|(name, value)| format!("-o{name}={value}")));
     words.extend(DEFAULTS.map(str::to_owned));
     let port = ssh.port.map(|port| port.to_string());
@@ -65,16 +72,16 @@ pub(super) fn words(host: &HostSpec, sockets: &Path) -> Vec<String> {
     words.extend(options.into_iter().filter_map(|(flag, value)| Some([flag.to_owned(), value?])).flatten());
     let jumps: Vec<&str> = ssh.jump.iter().flat_map(|jump| jump.split(',')).collect();
     words.extend(through(&jumps, ssh, sockets).map(|command| format!("-oProxyCommand={command}")));
-    words.extend(["--".to_owned(), ssh.address.clone().unwrap_or_else(|| host.name.clone())]);
+    words.extend(["--".to_owned(), destination.clone()]);
     words
 }
 
-/// Returns the `ControlPath` option. It includes a digest of `way`, because `%C` does not distinguish jump hosts and
-/// keys, and hosts behind different jump hosts may have the same private address.
+/// Returns the `ControlPath` option. It includes a digest of `way`, because `%C` does not distinguish aliases, jump hosts
+/// and keys, and hosts behind different jump hosts may have the same private address.
 fn socket(sockets: &Path, way: &impl std::fmt::Debug) -> String {
     // `ssh` expands tokens that start with a percent sign.
     let sockets = sockets.display().to_string().replace('%', "%%");
-    let way = Sha256::digest(format!("{way:?}"));
+    let way = Sha256::digest(format!("{:?} {way:?}", *THIS_RUN));
     let way: String = way.iter().take(4).map(|byte| format!("{byte:02x}")).collect();
     format!("-oControlPath=\"{sockets}/kw-{way}-%C\"")
 }
@@ -85,7 +92,7 @@ fn through(jumps: &[&str], ssh: &Ssh, sockets: &Path) -> Option<String> {
     let (last, before) = jumps.split_last()?;
     let (user, host, port) = parts(last);
     let mut words: Vec<String> = std::iter::once("ssh").chain(OPTIONS).map(str::to_owned).collect();
-    words.push(socket(sockets, &(before, &ssh.key, &ssh.options)));
+    words.push(socket(sockets, &(jumps, &ssh.key, &ssh.options)));
     let is_shared = |name: &str| SHARED.contains(&name.to_lowercase().as_str());
     words.extend(
         ssh.options
@@ -171,6 +178,23 @@ mod tests {
         }
         assert!(!command.contains("2222") && !command.contains("StrictHostKeyChecking"), "{command}");
         assert_eq!(proxy(&host("", &options)), None);
+    }
+
+    #[test]
+    fn two_aliases_share_no_connection_but_hosts_share_that_to_their_jump_host() {
+        let socket = |text: &str| text.split_once("/kw-").unwrap().1.split_once('-').unwrap().0.to_owned();
+        let of_alias = |alias: &str| {
+            socket(&words(&HostSpec { name: alias.into(), ..HostSpec::default() }, Path::new("/s")).join(" "))
+        };
+        assert_eq!(of_alias("staging"), of_alias("staging"));
+        assert_ne!(of_alias("staging"), of_alias("prod"));
+        let of_jump = |jump, address: &str| {
+            let mut host = host(jump, &[]);
+            host.ssh.address = Some(address.into());
+            socket(&proxy(&host).unwrap())
+        };
+        assert_eq!(of_jump("staging", "10.0.0.1"), of_jump("staging", "10.0.0.2"));
+        assert_ne!(of_jump("staging", "10.0.0.1"), of_jump("prod", "10.0.0.1"));
     }
 
     #[test]
