@@ -11,7 +11,7 @@ use lifecycle::settings::KnownNode;
 
 use crate::file::{ClusterFile, HostSpec, Ssh, State};
 use crate::hosts::Dated;
-use crate::plan::{authority, is_of_cluster};
+use crate::plan::{is_of_cluster, of_other_cluster};
 use crate::provider::Machine;
 
 const SSH_PORT: u16 = 22;
@@ -118,7 +118,7 @@ impl Evidence {
 
     /// Whether a node certainly belongs to another cluster.
     fn is_foreign(&self, found: &HostFacts) -> bool {
-        authority(&self.file, &self.hosts).is_some() && found.authority.is_some() && !self.is_ours(found)
+        of_other_cluster(&self.file, &self.hosts, found).is_some()
     }
 
     /// Returns why a machine cannot be confirmed as a node of the cluster by its CA, name and machine id, or `None` if

@@ -13,6 +13,8 @@ mod batches;
 mod clouds;
 #[path = "fleet/dense_input.rs"]
 mod dense_input;
+#[path = "fleet/exec.rs"]
+mod exec;
 #[path = "fleet/machines.rs"]
 mod machines;
 #[path = "fleet/processors.rs"]

@@ -11,8 +11,9 @@ use lifecycle::endpoint::proxy::PORT;
 use lifecycle::settings::KnownNode;
 use lifecycle::settings::shared_settings;
 
+use super::own_nodes::{of_other_cluster, of_other_name};
 use super::versions::{Versions, is_far, reports_older, versions};
-use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Note, Remnant, Step, authority, member};
+use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Note, Remnant, Step, member};
 use crate::drift::{self, Difference, Kind, differences};
 use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
@@ -141,16 +142,13 @@ impl<'a> View<'a> {
     /// Explains why a node does not count as part of this cluster, and what to do. The node may be in use, so the text
     /// never suggests a reset.
     fn foreign_node(&self, found: &HostFacts) -> String {
-        let (known, own) = (authority(self.file, &self.seen.hosts), found.authority.as_deref());
-        if let Some(known) = known.filter(|known| !found.has_authority(known)) {
-            let own = own.unwrap_or("unknown");
-            let replaced = match self.file.ca_cert_hash {
-                Some(_) => "; if you have replaced the CA by hand, delete caCertHash",
-                None => "",
-            };
-            return format!(
-                "it is a node of another cluster: its CA is {own}, not {known}; correct its address, or take it out of the file{replaced}"
-            );
+        if let Some(reason) = of_other_cluster(self.file, &self.seen.hosts, found) {
+            return reason;
+        }
+        if found.authority.is_none() && self.member.is_some() {
+            return "it is a node whose CA cannot be read, so its cluster is unknown; correct its address, or find the cause there: \
+                    kubewright doctor"
+                .into();
         }
         let founder = self.founder.and_then(|host| self.seen.hosts.get_key_value(&host.name));
         let is_begun = |(_, (founder, _)): &(&String, &(HostFacts, i64))| {
@@ -169,9 +167,7 @@ impl<'a> View<'a> {
     /// Checks that a node of this cluster is the one that the file means, because steps also address it by its node
     /// name.
     fn recognize(&self, host: &HostSpec, found: &HostFacts, node: &String) -> Result<(), String> {
-        if *node != host.name {
-            return Err(format!("the cluster knows it as {node}; correct the name in the file"));
-        }
+        of_other_name(&host.name, found).map_or(Ok(()), Err)?;
         match self.named(host).filter(|known| found.is_other_machine_than(known)) {
             None => Ok(()),
             Some(known) => Err(format!(

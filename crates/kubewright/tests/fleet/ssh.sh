@@ -5,6 +5,7 @@
 # says there, `kubelet` and `api-server` are their versions, and `lacks` is how the host differs from a bundle. Each login prints `banner` first.
 # A host with `off` does not respond and its node is not Ready, and one with `locked` refuses the login.
 # Everything that hosts are told is in `log`, and how each starts its agent in its `greeting`, and what `init` got in its `configuration`.
+# The control socket of the last login is in its `socket`. A host with `volume` knows of a local volume on the node that is named there.
 here=${0%/*} last= name= socket= known=
 for word; do
     [ "$last" != -- ] || name=$word
@@ -24,6 +25,7 @@ if [ ! -d "$host" ] || [ -e "$host/off" ]; then
     echo "ssh: connect to host $name port 22: No route to host" >&2
     exit 255
 fi
+printf %s "$socket" >"$host/socket"
 if [ -n "$known" ] || [ -e "$host/locked" ]; then
     [ -z "$known" ] || echo "$name key" >>"${known%\"}"
     echo 'Permission denied (publickey).' >&2

@@ -1,19 +1,23 @@
 //! `cluster exec`: one command on all hosts.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use fleet::FleetError;
-use fleet::file::State;
+use fleet::file::{ClusterFile, HostSpec, Role, State};
+use fleet::hosts::Dated;
+use fleet::plan::refuse_other_nodes;
 use host::Code;
 use host::diagnostic::ExitStatus;
 use host::diagnostic::Explain;
 
-use super::{Command, Failure, connect, file, refuse_empty};
+use super::{Command, Failure, connect_except, file, refuse_empty};
 use crate::cli::names;
 use crate::render;
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let usage = "kubewright cluster exec FILE -- COMMAND";
     let invalid = |message: String| Failure::invalid(Code("cluster.usage"), message, Some(usage.into()));
-    let (_, mut file) = file(command)?;
+    let (_, file) = file(command)?;
     let words = command.invocation.positionals.get(1..).unwrap_or_default();
     if words.is_empty() {
         return Err(invalid("no command was given".into()));
@@ -23,13 +27,13 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     if let Some(unknown) = wanted.iter().find(|name| !file.hosts.iter().any(|host| host.name == **name)) {
         return Err(invalid(format!("the file names no host {unknown}")));
     }
-    file.hosts.retain(|host| wanted.is_empty() || wanted.contains(&host.name));
+    let is_target =
+        |host: &&HostSpec| if wanted.is_empty() { host.state == State::Present } else { wanted.contains(&host.name) };
+    let targets: Vec<&HostSpec> = file.hosts.iter().filter(is_target).collect();
+    let width = targets.iter().map(|host| host.name.len()).max().unwrap_or_default();
+    let arrival = connect_except(command, &file, &all_but(&file, &targets))?;
+    check_identity(command, &file, &targets, &arrival.hosts)?;
     let is_serial = command.invocation.flags.bool(names::SERIAL);
-    if is_serial && wanted.is_empty() {
-        file.hosts.retain(|host| host.state == State::Present);
-    }
-    let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
-    let arrival = connect(command, &file)?;
     let unreached = arrival.errors.into_iter().map(|(host, error)| (host.name.clone(), error));
     let mut failed: Vec<(String, FleetError)> = unreached.collect();
     let line = |host: &str, text: &str| render::print(&format!("{host:width$}  {text}\n"));
@@ -54,8 +58,34 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     let names: Vec<&str> = failed.iter().map(|(host, _)| host.as_str()).collect();
     let message =
-        format!("the command failed on {} of {} hosts: {}", failed.len(), file.hosts.len(), names.join(", "));
-    let is_partly = !is_serial && failed.len() < file.hosts.len();
+        format!("the command failed on {} of {} hosts: {}", failed.len(), targets.len(), names.join(", "));
+    let is_partly = !is_serial && failed.len() < targets.len();
     let status = if is_partly { ExitStatus::Partly } else { ExitStatus::General };
     Err(Failure::plain(Code("cluster.exec"), message, help.map(Into::into)).with_status(status))
+}
+
+/// Fails if one of the `reached` targets is another node than the file means. The other control-plane hosts are asked for their CA only
+/// if the file's hash does not decide that, because they may be down.
+fn check_identity(
+    command: &Command<'_>,
+    file: &ClusterFile,
+    targets: &[&HostSpec],
+    reached: &BTreeMap<String, Dated>,
+) -> Result<(), Failure> {
+    let is_in_doubt = |(found, _): &Dated| {
+        found.authority.is_some() && !file.ca_cert_hash.as_ref().is_some_and(|hash| found.has_authority(hash))
+    };
+    let mut hosts = reached.clone();
+    if reached.values().any(is_in_doubt) {
+        let is_other = |host: &&HostSpec| targets.iter().all(|target| target.name != host.name);
+        let others: Vec<&HostSpec> = file.present(Role::ControlPlane).filter(is_other).collect();
+        hosts.extend(connect_except(command, file, &all_but(file, &others))?.hosts);
+    }
+    refuse_other_nodes(file, &hosts, reached).map_err(|e| Failure::of(&e))
+}
+
+/// The names of the file's other hosts.
+fn all_but(file: &ClusterFile, hosts: &[&HostSpec]) -> BTreeSet<String> {
+    let names: BTreeSet<&String> = hosts.iter().map(|host| &host.name).collect();
+    file.hosts.iter().map(|host| &host.name).filter(|name| !names.contains(name)).cloned().collect()
 }
