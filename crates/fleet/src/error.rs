@@ -97,6 +97,14 @@ pub enum FleetError {
         /// The help that the drain command gave.
         help: Option<String>,
     },
+    /// A machine that would be deleted has a claimed local volume. Nothing was changed.
+    #[error("deleting these machines may destroy the data of local PersistentVolumes, so the run does not begin")]
+    VolumesLost {
+        /// The volumes, each with its node.
+        faults: Vec<Fault>,
+        /// What to put into the cluster file, or to do.
+        help: String,
+    },
     /// A drain of the plan is certain to fail. Nothing was changed.
     #[error("some nodes cannot be drained, so the run does not begin")]
     DrainBlocked {
@@ -296,7 +304,7 @@ impl Explain for FleetError {
             Self::Unreachable { .. } | Self::NoRoom { .. } => "cluster.unreachable",
             Self::Command { .. } => "cluster.command",
             Self::Undrained { .. } => "cluster.undrained",
-            Self::DrainBlocked { .. } => "cluster.drain-blocked",
+            Self::DrainBlocked { .. } | Self::VolumesLost { .. } => "cluster.drain-blocked",
             Self::WaitTimedOut { .. } => "cluster.wait-for",
             Self::Partly { .. } => "cluster.partly",
             Self::Provider { .. } | Self::Undelivered { .. } => "cluster.provider",
@@ -334,7 +342,7 @@ impl Explain for FleetError {
             Self::Trial { .. } => {
                 "correct the KubeProxyConfiguration in the file, and run the command again".into()
             }
-            Self::DrainBlocked { help, .. } => help.clone(),
+            Self::DrainBlocked { help, .. } | Self::VolumesLost { help, .. } => help.clone(),
             Self::WaitTimedOut { down, .. } if !down.is_empty() => format!(
                 "the command may wait for nodes that are down or drained ({}); start or repair them, or raise drain.timeout, and run the command \
                  again; a patch repairs or uncordons them without this wait: kubewright cluster patch FILE --hosts {}",
@@ -367,6 +375,7 @@ impl Explain for FleetError {
             | Self::MissingBackupFiles { faults, .. }
             | Self::Unfit { faults }
             | Self::DrainBlocked { faults, .. }
+            | Self::VolumesLost { faults, .. }
             | Self::Manifests { faults }
             | Self::NotWorking { faults, .. }
             | Self::Unreachable { faults, .. } => faults.clone(),
@@ -384,7 +393,7 @@ impl Explain for FleetError {
             | Self::Manifests { .. }
             | Self::Usage { .. } => ExitStatus::Validation,
             Self::Unfit { .. } | Self::Stale { .. } => ExitStatus::Preflight,
-            Self::DrainBlocked { .. } => ExitStatus::Preflight,
+            Self::DrainBlocked { .. } | Self::VolumesLost { .. } => ExitStatus::Preflight,
             Self::WaitTimedOut { .. } => ExitStatus::Deadline,
             Self::Busy { .. } => ExitStatus::Locked,
             Self::Refused { .. } => ExitStatus::Unsafe,

@@ -36,7 +36,7 @@ pub enum Scope {
     Restore,
     /// Only the steps that turn hosts into nodes.
     Arriving,
-    /// The removal of these hosts, and the steps that turn hosts into nodes.
+    /// The removal of these hosts, whose machines are deleted afterwards, and the steps that turn hosts into nodes.
     Leaving(Vec<String>),
 }
 
@@ -145,7 +145,8 @@ impl Agreement<'_> {
                 plan.situations.values_mut().for_each(|summary| summary.unfinished.retain(is_other));
             }
             // Neither a node nor an add-on that is not ready may keep machines from being deleted.
-            Scope::Leaving(_) => {
+            Scope::Leaving(hosts) => {
+                plan.drains.deleted_machines = hosts.iter().cloned().collect();
                 plan.initialization = None;
                 plan.steps.retain(|step| !only_waits(step));
             }

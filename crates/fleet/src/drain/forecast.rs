@@ -28,12 +28,38 @@ pub struct DrainOutlook {
     pub forecast: DrainForecast,
     /// Why the cluster could not be asked.
     pub unknown: Option<String>,
+    /// The hosts whose machines are deleted after the run, also those that are no longer nodes.
+    pub deleted_machines: BTreeSet<String>,
 }
 
 impl DrainOutlook {
     /// Fails if a drain cannot succeed. Call it after the plan is shown, and before any question or change.
     pub fn require_unblocked(&self, settings: &DrainSettings) -> Result<(), FleetError> {
+        self.require_no_lost_volume(settings)?;
         refuse_blocked(settings, &self.forecast.findings)
+    }
+
+    /// Fails if a machine that is deleted has a claimed local volume, or may have one, unless the file accepts that loss.
+    pub fn require_no_lost_volume(&self, settings: &DrainSettings) -> Result<(), FleetError> {
+        if settings.delete_local_volumes || self.deleted_machines.is_empty() {
+            return Ok(());
+        }
+        let fault = |place, message| Fault { place, message, suggestion: None };
+        let is_lost = |finding: &&DrainFinding| {
+            finding.concern == Concern::LocalVolume
+                && finding.node.as_ref().is_some_and(|node| self.deleted_machines.contains(node))
+        };
+        let lost = self.forecast.findings.iter().filter(is_lost);
+        let unknown = self.unknown.iter().map(|reason| format!("the PersistentVolumes cannot be listed: {reason}"));
+        let faults: Vec<Fault> = lost
+            .map(|finding| fault(finding.node.clone(), finding.message.clone()))
+            .chain(unknown.map(|message| fault(None, message)))
+            .collect();
+        let line = DrainSettings { delete_local_volumes: true, ..settings.clone() }.render_with(Losses::default());
+        let help = format!(
+            "move the data, and delete the claims and their PersistentVolumes; to accept the loss, set this in the cluster file: {line}"
+        );
+        if faults.is_empty() { Ok(()) } else { Err(FleetError::VolumesLost { faults, help }) }
     }
 }
 
@@ -74,7 +100,7 @@ impl Fleet<'_> {
         }
         let mut leaving =
             hosts_with(|action| matches!(action, Action::Remove | Action::FinishRemoval | Action::Forget));
-        leaving.extend(plan.replaced.iter().cloned());
+        leaving.extend(plan.replaced.iter().chain(&plan.drains.deleted_machines).cloned());
         // Upgrades come before joins and new taints, but removals and the upgrades of later stages come after them.
         let opens_node = |action: Action| action.creates_node() || action == Action::Mark;
         let mut after_joins = BTreeSet::new();
@@ -189,6 +215,24 @@ mod tests {
             (after.timeout_or_default().as_secs(), after.wait_for.words),
             (300, before.wait_for.words)
         );
+    }
+
+    #[test]
+    fn a_machine_with_a_volume_is_deleted_only_with_the_advised_line() {
+        let before = settings("drain: {deleteEmptydirData: true, deleteUnmanaged: true}");
+        let mut outlook = DrainOutlook::default();
+        outlook.forecast.findings.push(finding(DrainEffect::Loses, Concern::LocalVolume));
+        // A host that only leaves the cluster keeps its disks.
+        assert!(outlook.require_unblocked(&before).is_ok());
+        outlook.deleted_machines.insert("w2".into());
+        assert!(outlook.require_unblocked(&before).is_ok());
+        let unknown = DrainOutlook { unknown: Some("timeout".into()), ..outlook.clone() };
+        outlook.deleted_machines.insert("w1".into());
+        for outlook in [outlook, unknown] {
+            let help = outlook.require_unblocked(&before).unwrap_err().help().unwrap();
+            let after = settings(help.split_once("file: ").unwrap().1);
+            assert!(outlook.require_unblocked(&after).is_ok() && after.losses() == before.losses());
+        }
     }
 
     #[test]

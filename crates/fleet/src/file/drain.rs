@@ -25,6 +25,10 @@ described! {
         #[changes(ThisRun)]
         #[serde(default)]
         pub delete_unmanaged: Option<bool>,
+        /// The data of claimed local PersistentVolumes on the machines that `cluster scale` or `cluster down --zone` deletes.
+        #[changes(ThisRun)]
+        #[serde(default)]
+        pub delete_local_volumes: bool,
         /// The former name of deleteUnmanaged.
         #[changes(ThisRun)]
         #[serde(default)]
@@ -102,6 +106,7 @@ impl DrainSettings {
         let fields = [
             (present.local_data || further.local_data).then(|| "deleteEmptydirData: true".to_owned()),
             (present.unmanaged || further.unmanaged).then(|| "deleteUnmanaged: true".to_owned()),
+            self.delete_local_volumes.then(|| "deleteLocalVolumes: true".to_owned()),
             self.timeout.map(|timeout| format!("timeout: {timeout}")),
             (!command.is_empty()).then(|| format!("waitFor: {}", json!(command))),
         ];

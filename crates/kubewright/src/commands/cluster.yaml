@@ -75,7 +75,7 @@ hosts:
 
 # What may be lost when a node is drained, and how long its Pods may take to leave it. waitFor is a command that must
 # succeed before each drain, such as [./storage-is-healthy].
-drain: {deleteEmptydirData: false, deleteUnmanaged: false, timeout: 10m, waitFor: []}
+drain: {deleteEmptydirData: false, deleteUnmanaged: false, deleteLocalVolumes: false, timeout: 10m, waitFor: []}
 
 # How many worker nodes are upgraded at once, how many hosts may fail before the run ends, and what an upgrade
 # does with manifests that were edited by hand: stop, keep or drop.

@@ -51,6 +51,25 @@ fn a_file_that_was_written_by_hand_keeps_who_makes_further_machines() {
 }
 
 #[test]
+fn a_machine_with_a_local_volume_is_deleted_only_if_the_file_accepts_that() {
+    let stage = Stage::new();
+    stage.succeeds("a", &format!("{UP} --workers 1"));
+    let (name, file) = (stage.name("a/cluster.yaml"), stage.file("a/cluster.yaml"));
+    stage.host(&format!("cp1.{name}"), &[("volume", "w1")]);
+    stage.told();
+    for words in ["cluster scale --workers 0", "cluster scale --workers 0 --yes"] {
+        stage.refuses("a", words, "drain: {deleteLocalVolumes: true}");
+    }
+    let told = stage.told();
+    never(&told, "drain");
+    never(&told, "provider: delete");
+    assert_eq!(stage.file("a/cluster.yaml"), file);
+    fs::write(stage.path("a/cluster.yaml"), file + "drain: {deleteLocalVolumes: true}\n").unwrap();
+    assert!(stage.succeeds("a", "cluster scale --workers 0 --yes").contains("the volume disk"));
+    assert!(!stage.path(&format!("hosts/w1.{name}")).exists());
+}
+
+#[test]
 fn a_new_cluster_gets_the_sizes_of_its_addons_last() {
     let stage = Stage::new();
     stage.describe_in("a", "[]\naddons: [{name: coredns, replicas: 4}]\n");

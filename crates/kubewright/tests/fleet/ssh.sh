@@ -114,7 +114,12 @@ while read -r question; do
     case $question in
     '') continue ;;
     '"facts"') echo "{\"Ok\":$(facts)}"; continue ;;
-    '"situation"' | '{"foreseeDrains"'* | '{"nodeService"'*) echo '{"Ok":{}}'; continue ;;
+    '{"foreseeDrains"'*)
+        finding='{"effect":"Loses","concern":"LocalVolume","node":'$(text volume)',"message":"the volume disk"}'
+        if [ -e "$host/volume" ]; then echo "{\"Ok\":{\"findings\":[$finding]}}"; else echo '{"Ok":{}}'; fi
+        continue
+        ;;
+    '"situation"' | '{"nodeService"'*) echo '{"Ok":{}}'; continue ;;
     '"renewUnits"') echo '{"Ok":null}'; continue ;;
     '"nodes"')
         if [ -e "$host/mute" ]; then

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::budgets::Budgets;
 use super::fate::{Fate, Loss, Losses, fate, is_over, losses_of};
+use super::local_volumes::MountedClaims;
 use super::places::{Place, Places};
 use super::{closed_for, is_down, local_volumes, name_of};
 use crate::observed::node_object::{controller, created, is_ready};
@@ -91,22 +92,24 @@ pub enum Concern {
 /// Reads the Nodes, budgets, Pods and volumes of the cluster once, page by page.
 pub async fn foresee(client: &Client, planned: &PlannedDrains) -> Result<DrainForecast, ApiError> {
     let (mut forecast, mut nodes) = (DrainForecast::default(), 0_usize);
-    let (mut down, mut leaving) = (BTreeSet::new(), BTreeMap::new());
+    // A volume outlives the Node that an earlier run has removed.
+    let mut leaving: BTreeMap<_, _> = planned.leaving.iter().map(|name| (name.clone(), name.clone())).collect();
+    let mut down = BTreeSet::new();
     let mut places = Places::default();
     let note_node = |node: Value| {
         let name = node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
         nodes += 1;
         places.add(&name, &node);
-        if planned.leaving.contains(&name) {
-            let host_name = node["metadata"]["labels"]["kubernetes.io/hostname"].as_str().unwrap_or(&name);
-            leaving.extend([host_name, name.as_str()].map(|alias| (alias.to_owned(), name.clone())));
-        }
+        let host_name = node["metadata"]["labels"]["kubernetes.io/hostname"].as_str();
+        let alias = host_name.filter(|_| planned.leaving.contains(&name));
+        leaving.extend(alias.map(|alias| (alias.to_owned(), name.clone())));
         down.extend(is_down(&node).then(|| name.clone()));
         forecast.begun.extend(closed_for(&node).map(|_| name));
     };
     client.for_each(&ObjectPath::collection("v1", "Node", "")?, note_node).await?;
+    let mut mounted = MountedClaims::default();
     if !planned.drained.is_empty() {
-        forecast.findings = of_pods(client, planned, &down, &places).await?;
+        forecast.findings = of_pods(client, planned, &down, &places, &mut mounted).await?;
     }
     // The only node keeps the Pods that cannot be evicted. If it leaves, another has joined before its drain.
     if nodes == 1 && leaving.is_empty() {
@@ -120,7 +123,7 @@ pub async fn foresee(client: &Client, planned: &PlannedDrains) -> Result<DrainFo
         let volumes = ObjectPath::collection("v1", "PersistentVolume", "")?;
         forecast
             .findings
-            .extend(client.summarize(&volumes, None, |volume| of_volume(&volume, &leaving)).await?);
+            .extend(client.summarize(&volumes, None, |volume| of_volume(&volume, &leaving, &mounted)).await?);
     }
     forecast.findings.sort();
     Ok(forecast)
@@ -132,6 +135,7 @@ async fn of_pods(
     planned: &PlannedDrains,
     down: &BTreeSet<String>,
     places: &Places,
+    mounted: &mut MountedClaims,
 ) -> Result<Vec<DrainFinding>, ApiError> {
     let mut budgets = Budgets::default();
     let path = ObjectPath::collection("policy/v1", "PodDisruptionBudget", "")?;
@@ -139,6 +143,7 @@ async fn of_pods(
     let (mut findings, mut guarded) = (Vec::new(), Vec::new());
     let mut stranded: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let note_pod = |pod: Value| {
+        mounted.add(&pod, &planned.leaving);
         let (node, summary) = (pod["spec"]["nodeName"].as_str(), budgets.count(&pod));
         let (fate, is_elsewhere) =
             (fate(&pod, planned.losses), node.is_some_and(|it| !planned.drained.contains(it)));
@@ -221,8 +226,8 @@ fn ends_by_itself(pod: &Value) -> bool {
     matches!(pod["spec"]["restartPolicy"].as_str(), Some("Never" | "OnFailure")) && (is_young || is_of_job)
 }
 
-fn of_volume(volume: &Value, leaving: &BTreeMap<String, String>) -> Option<DrainFinding> {
-    let node = local_volumes::holder(volume, leaving)?;
+fn of_volume(volume: &Value, leaving: &BTreeMap<String, String>, mounted: &MountedClaims) -> Option<DrainFinding> {
+    let node = local_volumes::holder(volume, leaving).or_else(|| mounted.holder(volume))?;
     let text = |pointer: &str| volume.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let message = format!(
         "the local PersistentVolume {} of the claim {}/{} leaves the cluster with the node",
@@ -316,6 +321,20 @@ mod tests {
             effects(&["True"], &[&with_data("")], &[budget("b", 1, 1, 0)], data),
             [Loses, Stays, Stays, Interrupts]
         );
+    }
+
+    #[test]
+    fn a_volume_is_found_after_its_node_was_removed() {
+        let expression = json!({ "key": "kubernetes.io/hostname", "operator": "In", "values": ["w9"] });
+        let affinity = json!({ "required": { "nodeSelectorTerms": [{ "matchExpressions": [expression] }] } });
+        let volume = json!({ "spec": { "claimRef": {}, "nodeAffinity": affinity } });
+        let api = Api::start(move |request| {
+            (200, json!({ "items": Vec::from_iter(request.contains("/persistentvolumes").then_some(&volume)) }))
+        });
+        let planned = PlannedDrains { leaving: ["w9".to_owned()].into(), ..PlannedDrains::default() };
+        let (forecast, _) =
+            Testbed::new(FakeHost::ready()).run(async |_| foresee(&api.client().await, &planned).await);
+        assert_eq!(forecast.unwrap().findings[0].node.as_deref(), Some("w9"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Finds the PersistentVolumes whose data leaves the cluster with a node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -23,11 +23,44 @@ pub(super) fn holder<'n>(volume: &Value, leaving: &'n BTreeMap<String, String>) 
     terms.iter().map(of_term).collect::<Option<Vec<_>>>()?.first().copied()
 }
 
+/// The claims that Pods on leaving nodes mount, by namespace and name, each with that node.
+#[derive(Default)]
+pub(super) struct MountedClaims(BTreeMap<(String, String), String>);
+
+impl MountedClaims {
+    pub(super) fn add(&mut self, pod: &Value, leaving: &BTreeSet<String>) {
+        let Some(node) = pod["spec"]["nodeName"].as_str().and_then(|node| leaving.get(node)) else { return };
+        let namespace = pod["metadata"]["namespace"].as_str().unwrap_or_default();
+        let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+        let claims = volumes.filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str());
+        self.0.extend(claims.map(|claim| ((namespace.to_owned(), claim.to_owned()), node.clone())));
+    }
+
+    /// Returns the leaving node that holds a `hostPath` volume. Such a volume need not name a node: its data is where its Pod runs.
+    pub(super) fn holder(&self, volume: &Value) -> Option<&String> {
+        volume["spec"].get("hostPath")?;
+        let text = |field: &str| volume["spec"]["claimRef"][field].as_str().map(str::to_owned);
+        self.0.get(&(text("namespace")?, text("name")?))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_host_path_volume_is_on_the_node_of_its_pod() {
+        let holder = |node: &str, source: &str| {
+            let spec = json!({ "nodeName": node, "volumes": [{ "persistentVolumeClaim": { "claimName": "c" } }] });
+            let mut mounted = MountedClaims::default();
+            mounted.add(&json!({ "metadata": { "namespace": "n" }, "spec": spec }), &["w1".to_owned()].into());
+            mounted.holder(&json!({ "spec": { source: {}, "claimRef": { "namespace": "n", "name": "c" } } })).cloned()
+        };
+        assert_eq!(holder("w1", "hostPath"), Some("w1".into()));
+        assert_eq!((holder("w2", "hostPath"), holder("w1", "nfs")), (None, None));
+    }
 
     #[test]
     fn a_volume_is_lost_if_no_other_node_can_use_it() {

@@ -91,7 +91,7 @@ pub(super) fn dismiss(
     Ok(())
 }
 
-/// Shows what is lost with these nodes.
+/// Shows what is lost with these nodes. Fails if the file does not accept the loss of their volumes.
 fn show_losses(command: &Command<'_>, file: &ClusterFile, leaving: &[String]) -> Result<(), Failure> {
     let control_planes =
         ClusterFile { hosts: file.present(Role::ControlPlane).cloned().collect(), ..file.clone() };
@@ -101,7 +101,9 @@ fn show_losses(command: &Command<'_>, file: &ClusterFile, leaving: &[String]) ->
         member: member(file, &arrival.hosts).map(|host| host.name.clone()),
         ..Plan::default()
     };
+    plan.drains.deleted_machines = leaving.iter().cloned().collect();
     arrival.fleet.foresee_drains(command.context.host, &mut plan)?;
+    plan.drains.require_no_lost_volume(&file.drain)?;
     // A machine that cannot be reached leaves without a drain, so only the whole plan knows what blocks.
     plan.drains.forecast.findings.retain(|finding| finding.effect != DrainEffect::Blocks);
     let notes = drains::text(&plan.drains);
