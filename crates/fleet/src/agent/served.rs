@@ -31,7 +31,7 @@ serve! {
         LoadInventory, IdentifyObjects, CompareObjects, ApplyObjects, CheckReadiness, FinishEntry,
         RevertReleaseEdits, CheckRemoval, RemoveObjects, ProtectObjects, ObserveRelease,
         ForgetInterruptedRevision, ForgetJobs, RecordRelease, ReadApiAccess, ObserveServedApis,
-        CheckReleaseReadiness, FindJobs,
+        CheckReleaseReadiness, FindJobs, FindClaims, AdoptClaims,
     ],
     lifecycle::agent::requests => [
         ObserveFacts, ObserveSituation, RenewUnits, ReadKubeconfig, LockHost, LockCluster, UnlockCluster,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lifecycle::addons::manifests::requests::{
-    ApplyObjects, CheckReadiness, CompareObjects, FinishEntry, ForgetJobs, LoadInventory, RecordRelease,
+    AdoptClaims, ApplyObjects, CheckReadiness, CompareObjects, FinishEntry, ForgetJobs, LoadInventory, RecordRelease,
     RemoveObjects,
 };
 use lifecycle::addons::manifests::{
@@ -68,12 +68,14 @@ impl Fleet<'_> {
                     .flatten(),
             );
         }
-        let Dropped { order, release, .. } =
+        let Dropped { mut order, release, .. } =
             Dropped::observe(member, entries, record, &wanted, &BTreeSet::new())?;
-        if let Some((release, fate @ (ReleaseFate::Forgotten | ReleaseFate::Uninstalled(_)))) = release {
-            if let ReleaseFate::Uninstalled(objects) = fate {
+        if let Some((release, fate @ (ReleaseFate::Forgotten | ReleaseFate::Uninstalled { .. }))) = release {
+            if let ReleaseFate::Uninstalled { objects, claims } = fate {
+                member.query(&AdoptClaims { entry: name.into(), claims: claims.clone() })?;
                 run.uninstall(release)?;
                 run.remove(RemovalOrder { objects, release: Some(name.into()), ..order.clone() })?;
+                order.objects.extend(claims);
             }
             run.record_release(None)?;
         }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use lifecycle::addons::manifests::requests::CheckRemoval;
-use lifecycle::addons::manifests::{CREATED, InventoryEntry, ObjectFate, ObjectId, RemovalOrder};
+use lifecycle::addons::manifests::requests::{CheckRemoval, FindClaims};
+use lifecycle::addons::manifests::{CREATED, ClaimOrigin, InventoryEntry, ObjectFate, ObjectId, RemovalOrder};
 
-use super::helm::Release;
+use super::helm::{HelmError, Release};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::drift::Difference;
@@ -13,6 +13,8 @@ use crate::file::{ManifestEntry, State};
 use crate::plan::Note;
 
 const REPAIR_API: &str = "repair or delete its APIService: kubectl get apiservices";
+const DELETE_CLAIMS: &str =
+    "if the data is no longer needed, delete each claim first: kubectl -n NAMESPACE delete pvc NAME --wait=false";
 
 /// The objects and the release of one entry that the file has dropped, each with its fate.
 pub(super) struct Dropped<'a> {
@@ -31,8 +33,8 @@ pub(super) enum ReleaseFate {
     Forgotten,
     /// The whole release stays, because this object must.
     Kept(ObjectId, ObjectFate),
-    /// The release is uninstalled, with these objects.
-    Uninstalled(Vec<ObjectId>),
+    /// The release is uninstalled, with these objects. With `state: absent`, the claims of its StatefulSets are deleted too.
+    Uninstalled { objects: Vec<ObjectId>, claims: Vec<ObjectId> },
 }
 
 impl<'a> Dropped<'a> {
@@ -56,8 +58,9 @@ impl<'a> Dropped<'a> {
         let release = release
             .map(|release| Ok::<_, FleetError>((release, ReleaseFate::observe(member, release, &order)?)))
             .transpose()?;
-        if let Some((_, ReleaseFate::Uninstalled(objects))) = &release {
-            order.deleted_before.extend(objects.iter().cloned());
+        if let Some((_, ReleaseFate::Uninstalled { objects, claims })) = &release {
+            order.deleted_before.extend(objects.iter().chain(claims).cloned());
+            order.objects.retain(|id| !claims.contains(id));
         }
         let fates =
             if order.objects.is_empty() { Vec::new() } else { member.query(&CheckRemoval(order.clone()))? };
@@ -71,11 +74,12 @@ impl<'a> Dropped<'a> {
     /// The objects that are deleted.
     pub fn deleted(&self) -> impl Iterator<Item = &ObjectId> {
         let of_release = match &self.release {
-            Some((_, ReleaseFate::Uninstalled(objects))) => objects.as_slice(),
-            _ => &[],
+            Some((_, ReleaseFate::Uninstalled { objects, claims })) => Some(objects.iter().chain(claims)),
+            _ => None,
         };
         of_release
-            .iter()
+            .into_iter()
+            .flatten()
             .chain(self.objects().filter(|(_, fate)| **fate == ObjectFate::Deleted).map(|(id, _)| id))
     }
 
@@ -84,7 +88,7 @@ impl<'a> Dropped<'a> {
         let of_release = self.release.iter().filter_map(|(release, fate)| {
             let verb = match fate {
                 ReleaseFate::Forgotten => "stop managing",
-                ReleaseFate::Uninstalled(_) => "uninstall",
+                ReleaseFate::Uninstalled { .. } => "uninstall",
                 ReleaseFate::Kept(..) => return None,
             };
             Some(Difference::of_release(release.namespace, release.name, verb))
@@ -114,6 +118,10 @@ impl<'a> Dropped<'a> {
                 ObjectFate::Occupied(other) => notes.push(note(
                     format!("keeps {id}, because {other} would be deleted with it"),
                     format!("delete {other} first"),
+                )),
+                ObjectFate::NeededBy(claims) => notes.push(note(
+                    format!("keeps {id}, because the data of {} may need it", listed(claims)),
+                    DELETE_CLAIMS.into(),
                 )),
                 ObjectFate::Unknown(api) => notes.push(note(
                     format!("keeps {id}, because {api} does not say what it holds"),
@@ -146,6 +154,14 @@ impl<'a> Dropped<'a> {
                 ObjectFate::Occupied(other) => {
                     (format!("{other} would be deleted with {id}"), format!("delete {other} first"))
                 }
+                ObjectFate::NeededBy(claims) => (
+                    format!("the data of {} may need {id}", listed(claims)),
+                    if self.order.is_absent {
+                        DELETE_CLAIMS.into()
+                    } else {
+                        format!("to remove the release, and the claims of its StatefulSets with their data, {absent}")
+                    },
+                ),
                 ObjectFate::Unknown(api) => {
                     (format!("{api} does not say what {id} holds"), REPAIR_API.into())
                 }
@@ -167,15 +183,26 @@ impl ReleaseFate {
         let Some(state) = member.observe_release(release)?.filter(|state| state.is_own) else {
             return Ok(Self::Forgotten);
         };
-        let objects = release
-            .deletable_objects(member, state.revision)
-            .map_err(|error| FleetError::helm(release.name, error.reason()))?;
+        let failed = |error: HelmError| FleetError::helm(release.name, error.reason());
+        let objects = release.deletable_objects(member, state.revision).map_err(failed)?;
         let mut order = RemovalOrder {
             objects: member.identify(&objects, release.namespace)?,
             release: Some(release.name.into()),
             ..of_objects.clone()
         };
-        order.deleted_before.extend(of_objects.objects.iter().filter(|_| order.is_absent).cloned());
+        let mut claims = member.query(&FindClaims(order.objects.clone()))?;
+        claims.retain(|claim| !order.is_absent || claim.origin == ClaimOrigin::StatefulSet);
+        let mut claims: Vec<ObjectId> = claims.into_iter().map(|claim| claim.id).collect();
+        if order.is_absent {
+            order.deleted_before.extend(of_objects.objects.iter().chain(&claims).cloned());
+        } else if !claims.is_empty() {
+            // The Secret of a hook outlives the release, but the next installation would generate it again.
+            let hooks = member.identify(&release.hooks(member).map_err(failed)?, release.namespace)?;
+            if let Some(secret) = hooks.into_iter().find(|id| id.kind == "Secret") {
+                return Ok(Self::Kept(secret, ObjectFate::NeededBy(claims)));
+            }
+            claims.clear();
+        }
         let fates = member.query(&CheckRemoval(order.clone()))?;
         let (deleted, kept): (Vec<_>, Vec<_>) = order
             .objects
@@ -184,8 +211,12 @@ impl ReleaseFate {
             .filter(|(_, fate)| *fate != ObjectFate::Gone)
             .partition(|(_, fate)| *fate == ObjectFate::Deleted);
         Ok(kept.into_iter().next().map_or_else(
-            || Self::Uninstalled(deleted.into_iter().map(|(id, _)| id).collect()),
+            || Self::Uninstalled { objects: deleted.into_iter().map(|(id, _)| id).collect(), claims },
             |(id, fate)| Self::Kept(id, fate),
         ))
     }
+}
+
+fn listed(objects: &[ObjectId]) -> String {
+    Vec::from_iter(objects.iter().map(ObjectId::to_string)).join(", ")
 }

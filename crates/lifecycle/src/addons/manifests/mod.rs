@@ -8,6 +8,7 @@
 //! - A release's own labels say which inputs and which run have made it (`release.rs`), so a manual rollback is noticed.
 
 mod application;
+mod claims;
 mod comparison;
 mod inventory;
 mod jobs;
@@ -27,6 +28,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use application::ApplyProgress;
+pub use claims::{ClaimOrigin, UsedClaim};
 pub use comparison::{ObjectComparison, ObjectOutcome, changed_fields, without_secrets};
 pub use inventory::{Inventory, InventoryEntry, ReleaseRecord};
 pub use jobs::JobProgress;

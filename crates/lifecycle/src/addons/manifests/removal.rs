@@ -7,6 +7,7 @@ use kubeadm::network;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::claims::{ClaimOrigin, KEPT_FOR};
 use super::network_parts::NetworkParts;
 use super::occupants::Leaving;
 use super::{Cluster, DEFINITION, Inventory, NodeError, ObjectId, Obstacle, failed};
@@ -42,6 +43,8 @@ pub enum ObjectFate {
     Protected(String),
     /// The object stays, because deleting it would delete this object of somebody else.
     Occupied(ObjectId),
+    /// The object is a Secret of a chart, and stays as long as these claims do. Their data may need it.
+    NeededBy(Vec<ObjectId>),
     /// The object stays, because this API does not say what would be deleted with it.
     Unknown(String),
     /// The object is deleted.
@@ -95,6 +98,8 @@ impl Cluster {
             NetworkParts::observe(&self.client).await?
         };
         let is_network = network.is_run_by(&doomed);
+        let has_secret = doomed.iter().copied().any(is_secret_of_chart);
+        let mut claims = if has_secret { self.claims_of(&doomed).await? } else { Vec::new() };
         let objects = decisions
             .iter()
             .filter(is_doomed)
@@ -103,12 +108,19 @@ impl Cluster {
             .cloned()
             .collect();
         let leaving = Leaving { objects, release: order.release.as_deref() };
+        if order.is_absent {
+            claims.retain(|claim| claim.origin != ClaimOrigin::Other && !leaving.objects.contains(&claim.id));
+        }
         let mut built_in = BTreeMap::new();
         for decision in decisions.iter_mut().filter(|decision| decision.fate == ObjectFate::Deleted) {
             let Some((_, object)) = &decision.found else { continue };
             let protected = |what: &str| ObjectFate::Protected(what.into());
+            let beside = claims.iter().map(|claim| &claim.id).filter(|id| id.namespace == decision.id.namespace);
+            let needing: Vec<ObjectId> = beside.filter(|_| is_secret_of_chart(object)).cloned().collect();
             decision.fate = if order.is_absent && object["metadata"]["deletionTimestamp"].is_string() {
                 ObjectFate::Deleted
+            } else if !needing.is_empty() {
+                ObjectFate::NeededBy(needing)
             } else if order.is_absent {
                 self.fate_of_absent(object, &leaving).await?
             } else if is_network || network.uses(object) {
@@ -173,9 +185,8 @@ impl Cluster {
                 return Ok(obstacle);
             }
         }
-        let settled = decisions.iter().filter(|it| {
-            !matches!(it.fate, ObjectFate::Protected(_) | ObjectFate::Occupied(_) | ObjectFate::Unknown(_))
-        });
+        let settled =
+            decisions.iter().filter(|it| matches!(it.fate, ObjectFate::Gone | ObjectFate::Foreign | ObjectFate::Deleted));
         let settled: BTreeSet<&ObjectId> = settled.map(|decision| &decision.id).collect();
         Inventory::change(&self.client, |inventory| {
             inventory.entry(entry).objects.retain(|id| !settled.contains(id))
@@ -196,6 +207,9 @@ impl Cluster {
         for Decision { id, found, fate } in self.check_removal(order).await.map_err(failed)? {
             let Some((path, _)) = found.filter(|_| fate != ObjectFate::Deleted) else { continue };
             let mut annotations = json!({ KEEP.0: KEEP.1 });
+            if let ObjectFate::NeededBy(claims) = &fate {
+                annotations[KEPT_FOR] = Vec::from_iter(claims.iter().map(|id| id.name.as_str())).join(",").into();
+            }
             if fate != ObjectFate::Foreign && state.as_ref().is_some_and(|state| state.is_own) {
                 Inventory::change(&self.client, |inventory| inventory.assign(entry, &[id])).await?;
                 annotations[CREATED.0] = CREATED.1.into();
@@ -207,6 +221,11 @@ impl Cluster {
         }
         Ok(())
     }
+}
+
+/// A Secret of a manifest can be created again from its file, but a chart may have generated the values.
+fn is_secret_of_chart(object: &Value) -> bool {
+    object["kind"] == "Secret" && object["metadata"]["annotations"][network::HELM_RELEASE].is_string()
 }
 
 fn holds_data(object: &Value) -> bool {
@@ -256,6 +275,10 @@ mod tests {
                     stored.get(name).cloned()
                 }
                 ("POST", _) => Some(body.clone()),
+                _ if path == "/api/v1" => Some(kinds("secrets", "Secret")),
+                _ if path.contains("persistentvolumeclaims") => {
+                    Some(json!({ "items": Vec::from_iter(stored.get("data")) }))
+                }
                 _ if path == "/apis/apps/v1" => Some(kinds("deployments", "Deployment")),
                 _ if path == "/apis/example.com/v1" => Some(kinds("databases", "Database")),
                 _ if path.contains("secrets?") => Some(json!({ "items": [labeled(&release_labels)] })),
@@ -302,6 +325,34 @@ mod tests {
             let sent: Vec<Value> = patches.try_iter().collect();
             assert_eq!(sent, [json!(["orders", expected]), json!(["theirs", kept])]);
         }
+    }
+
+    #[test]
+    fn the_secret_of_a_chart_stays_as_long_as_the_claim_of_its_workload() {
+        let [mut web, ..] = objects(&json!({ (network::HELM_RELEASE): "shop" }));
+        web["spec"] = json!({ "template": { "spec": { "volumes": [{ "persistentVolumeClaim": { "claimName": "data" } }] } } });
+        let core = |kind: &str, name: &str| {
+            let mut object = json!({ "apiVersion": "v1", "kind": kind, "metadata": web["metadata"] });
+            object["metadata"]["name"] = name.into();
+            object
+        };
+        let (secret, claim) = (core("Secret", "password"), core("PersistentVolumeClaim", "data"));
+        let fate = |stored: &[Value], dropped: &[Value], is_absent| {
+            let (api, _patches) = serve(stored, Value::Null);
+            let order = RemovalOrder { release: Some("shop".into()), is_absent, ..order_of(dropped) };
+            let check = async |_: kubeadm::Context<'_>| connect(&api).await.check_removal(&order).await.unwrap();
+            Testbed::new(FakeHost::ready()).run(check).0.remove(0).fate
+        };
+        let (needed, all) = (ObjectFate::NeededBy(vec![ObjectId::of(&claim)]), [secret, web, claim]);
+        assert_eq!(fate(&all, &all[..2], false), needed);
+        assert_eq!(fate(&all, &all[..2], true), needed);
+        assert_eq!(fate(&all[..2], &all[..2], false), ObjectFate::Deleted);
+        // The Secret alone is dropped, as when a chart renames it.
+        assert_eq!(fate(&all, &all[..1], false), ObjectFate::Deleted);
+        let [mut secret, _, claim] = all;
+        secret["metadata"]["annotations"][KEPT_FOR] = "other,data".into();
+        let left = [secret, claim];
+        assert_eq!(fate(&left, &left[..1], false), needed);
     }
 
     #[test]

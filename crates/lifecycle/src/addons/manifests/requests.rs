@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::release::forget_interrupted;
 use super::{
     ApplyProgress, Cluster, Inventory, JobProgress, ObjectComparison, ObjectFate, ObjectId, Objects,
-    Obstacle, ReleaseRecord, ReleaseState, RemovalOrder, failed,
+    Obstacle, ReleaseRecord, ReleaseState, RemovalOrder, UsedClaim, failed,
 };
 use crate::node::{NodeError, administrator};
 use crate::protocol::{Agent, Refusal, Request};
@@ -221,6 +221,42 @@ impl Request for CheckRemoval {
         let mut cluster = Cluster::connect(agent.context).await?;
         let decisions = cluster.check_removal(&self.0).await.map_err(failed)?;
         Ok(decisions.into_iter().map(|decision| decision.fate).collect())
+    }
+}
+
+/// Returns the claims of the workloads among these objects.
+#[derive(Serialize, Deserialize)]
+pub struct FindClaims(pub Vec<ObjectId>);
+
+impl Request for FindClaims {
+    type Answer = Vec<UsedClaim>;
+    const NAME: &str = "manifests/FindClaims";
+    const DOING: &str = WORKING;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let (mut cluster, mut objects) = (Cluster::connect(agent.context).await?, Vec::new());
+        for id in &self.0 {
+            objects.extend(cluster.find(id).await.map_err(failed)?.map(|(_, object)| object));
+        }
+        Ok(cluster.claims_of(&Vec::from_iter(&objects)).await.map_err(failed)?)
+    }
+}
+
+/// Makes the claims of a release's StatefulSets objects of its entry.
+#[derive(Serialize, Deserialize)]
+pub struct AdoptClaims {
+    pub entry: String,
+    pub claims: Vec<ObjectId>,
+}
+
+impl Request for AdoptClaims {
+    type Answer = ();
+    const NAME: &str = "manifests/AdoptClaims";
+    const DOING: &str = WORKING;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let mut cluster = Cluster::connect(agent.context).await?;
+        Ok(cluster.adopt_claims(&self.entry, &self.claims).await?)
     }
 }
 
