@@ -13,6 +13,9 @@ use crate::progress::Progress;
 /// Timeout for a kubeadm command such as `init` or `join`, on a busy host.
 const KUBEADM_TIMEOUT: Duration = Duration::from_secs(400);
 
+/// The file that makes a machine a node.
+const KUBELET_KUBECONFIG: &str = "/etc/kubernetes/kubelet.conf";
+
 /// What a machine needs to join.
 #[derive(Clone)]
 pub struct JoinTicket {
@@ -72,7 +75,12 @@ impl Cluster<'_> {
         progress: &mut dyn Progress,
     ) -> Result<(), ClusterError> {
         let how = control_planes;
-        let pending = self.machines_without_node();
+        let mut pending = Vec::new();
+        for name in self.machines_without_node() {
+            if !self.is_users_node(&self.machine(name)?)? {
+                pending.push(name);
+            }
+        }
         let first = self.first()?;
         if pending.contains(&first.name()) {
             timed(progress, first, "init", || self.init_with(config))?;
@@ -98,6 +106,17 @@ impl Cluster<'_> {
             }
         }
         self.join_at_once(&workers, &ticket, progress)
+    }
+
+    /// Whether a user has made a machine a node. If the machine has the configuration of an earlier run, that run may have been
+    /// interrupted, and is resumed.
+    fn is_users_node(&self, machine: &Machine) -> Result<bool, ClusterError> {
+        let has = |path| machine.command(&["test", "-e", path]).run().map(|output| output.success());
+        if machine.is_unused() || !has(KUBELET_KUBECONFIG)? {
+            return Ok(false);
+        }
+        let is_worker = Role::of(&machine.identity().name) == Role::Worker;
+        Ok(!has(PATH)? || (is_worker && self.kubectl(&["get", "node", machine.name()]).is_ok()))
     }
 
     /// Joins several machines in parallel.

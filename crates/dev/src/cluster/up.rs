@@ -35,9 +35,18 @@ struct Sorted {
     wanted: Vec<Identity>,
 }
 
+/// A machine of an earlier run.
+#[derive(Clone, Copy)]
+struct Earlier {
+    stage: Stage,
+    /// Whether it is the first control-plane machine.
+    is_first: bool,
+    is_used: bool,
+}
+
 impl<'lab> Cluster<'lab> {
-    /// Creates the machines of a cluster. Machines that are already nodes are kept. All others are recreated,
-    /// because it is unknown how far an earlier run got with them.
+    /// Creates the machines of a cluster. Machines that are nodes, or that somebody has used, are kept. All others are
+    /// recreated, because it is unknown how far an earlier run got with them.
     pub fn up(
         lab: &'lab Lab,
         set: &ComponentSet,
@@ -142,26 +151,38 @@ fn write_common(path: &Path, common: &Common) -> io::Result<()> {
     std::fs::write(path, serde_json::to_vec(common)?)
 }
 
-/// Keeps the machines that are nodes, unless the first control-plane machine is not one, in which case their
-/// cluster is gone. Announces all other machines, which removes their remains.
+/// Keeps the machines of [`to_keep`]. Announces the other wanted machines, which removes their remains.
 fn sort_out(claim: &Claim<'_>, names: &[MachineName]) -> Result<Sorted, ClusterError> {
     let recorded = claim.machines();
-    let is_node = |name: &MachineName| {
-        recorded.iter().any(|(machine, stage)| machine.identity().name == *name && *stage == Stage::Member)
-    };
-    let lost = !names.first().is_some_and(is_node);
+    let states = recorded.iter().map(|(machine, stage)| Earlier {
+        stage: *stage,
+        is_first: names.first() == Some(&machine.identity().name),
+        is_used: *stage != Stage::Announced && !machine.is_unused(),
+    });
     let mut kept = Vec::new();
-    for (machine, _) in &recorded {
-        let name = &machine.identity().name;
-        if is_node(name) && !lost {
+    for ((machine, _), stays) in recorded.iter().zip(to_keep(&Vec::from_iter(states))) {
+        if stays {
             kept.push(machine.clone());
-        } else if !names.contains(name) {
+        } else if !names.contains(&machine.identity().name) {
             claim.remove_machine(machine)?;
         }
     }
-    let missing = names.iter().filter(|name| lost || !is_node(name));
+    let missing = names.iter().filter(|name| kept.iter().all(|machine| machine.identity().name != **name));
     let wanted = missing.map(|name| claim.announce(name)).collect::<Result<_, _>>()?;
     Ok(Sorted { kept, wanted })
+}
+
+/// Whether each machine stays. External etcd members depend on the CA of the first control-plane machine, so if that has not become
+/// a node, they are recreated together or not at all.
+fn to_keep(machines: &[Earlier]) -> Vec<bool> {
+    let is_founder = |machine: &Earlier| machine.is_first || machine.stage == Stage::Member;
+    let keeps_cluster = machines.iter().any(|machine| {
+        (machine.is_first && machine.stage == Stage::Member) || (is_founder(machine) && machine.is_used)
+    });
+    let stays = |machine: &Earlier| {
+        machine.is_used || (keeps_cluster && is_founder(machine) && machine.stage != Stage::Announced)
+    };
+    machines.iter().map(stays).collect()
 }
 
 fn plan_machine(
@@ -203,6 +224,7 @@ fn boot_all(
     };
     let make = |identity: &Identity, spec: &MachineSpec| -> Result<(Machine, Option<Boot>), ClusterError> {
         let (machine, boot) = claim.create_machine(identity, spec)?;
+        machine.mark_unused()?;
         Ok((machine, Some(boot)))
     };
     let (restarted, made) = thread::scope(|scope| {
@@ -233,6 +255,21 @@ fn join_all<T, E>(handles: Vec<thread::ScopedJoinHandle<'_, Result<T, E>>>) -> R
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_machines_that_nobody_has_used_are_recreated() {
+        use Stage::{Announced, Booted, Member};
+        let kept = |machines: &[(Stage, bool)]| {
+            let earlier = |(place, &(stage, is_used))| Earlier { stage, is_first: place == 0, is_used };
+            to_keep(&Vec::from_iter(machines.iter().enumerate().map(earlier)))
+        };
+        // Bare machines, and a worker that the user has joined.
+        assert_eq!(kept(&[(Booted, true), (Booted, true), (Announced, false)]), [true, true, false]);
+        assert_eq!(kept(&[(Member, false), (Booted, true), (Booted, false)]), [true, true, false]);
+        // An interrupted `init`, after the external etcd was created.
+        assert_eq!(kept(&[(Booted, false), (Member, false), (Booted, true)]), [false, false, true]);
+        assert_eq!(kept(&[(Booted, false), (Member, true), (Member, false)]), [true; 3]);
+    }
 
     #[test]
     fn what_machines_of_version_1_have_in_common_is_known() {

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use rustix::process::Pid;
 
 use super::cgroup::{CgroupError, Hierarchies};
+use super::claim::ClaimError;
 use super::exec::{ExecError, MachineCommand, Output};
 use super::identity::Identity;
 use super::plan::BootPlan;
@@ -25,6 +26,9 @@ const EMULATED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The prefix of QEMU's process name, which the kernel truncates.
 const EMULATOR: &str = "qemu-system";
+
+/// A file in the directory of a machine that no user has had access to.
+const UNUSED: &str = "unused";
 
 /// A test machine, with its own root file system, init system and addresses.
 #[derive(Clone, Debug)]
@@ -51,6 +55,30 @@ impl Machine {
 
     pub fn addresses(&self) -> Addresses {
         self.identity.addresses()
+    }
+
+    /// Whether the machine has nothing of a user's, so that an interrupted run may recreate it.
+    pub fn is_unused(&self) -> bool {
+        self.unused_path().exists()
+    }
+
+    /// Notes that a user gets access to the machine. From then on it is not recreated.
+    pub fn hand_over(&self) -> Result<(), ClaimError> {
+        let path = self.unused_path();
+        match std::fs::remove_file(&path) {
+            Err(source) if source.kind() != io::ErrorKind::NotFound => Err(ClaimError::Write { path, source }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Notes that the machine is new.
+    pub(crate) fn mark_unused(&self) -> Result<(), ClaimError> {
+        let path = self.unused_path();
+        std::fs::write(&path, "").map_err(|source| ClaimError::Write { path, source })
+    }
+
+    fn unused_path(&self) -> PathBuf {
+        self.directory.join(UNUSED)
     }
 
     /// The machine's console output since its first boot.

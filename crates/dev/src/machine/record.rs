@@ -28,7 +28,7 @@ pub enum Entry {
     Removed { name: MachineName },
 }
 
-/// How far a machine has got. If a run ended between two stages, the machine is recreated from scratch.
+/// How far a machine has got. If a run ended between two stages, the machine is recreated, unless somebody has used it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Stage {

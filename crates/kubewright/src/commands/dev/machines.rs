@@ -33,7 +33,9 @@ pub fn list() -> Result<(), DevError> {
 pub fn execute(command: &Command<'_>) -> Result<(), DevError> {
     let words: Vec<&str> = command.invocation.positionals.iter().map(String::as_str).collect();
     let (machine, words) = words.split_first().ok_or_else(nameless)?;
-    run_there(&find_machine(machine)?, if words.is_empty() { &["bash"] } else { words })
+    let machine = find_machine(machine)?;
+    machine.hand_over().map_err(dev::cluster::ClusterError::from)?;
+    run_there(&machine, if words.is_empty() { &["bash"] } else { words })
 }
 
 pub fn show_logs(command: &Command<'_>) -> Result<(), DevError> {

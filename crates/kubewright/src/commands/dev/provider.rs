@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use dev::cluster::kubeadm_config::render_component_configs;
 use dev::cluster::{CONFLIST, IpFamilies, add_plain, render_conflist};
 use dev::components::{Debian, default_cache_dir, ensure_debian};
-use dev::machine::{ClusterName, Lab, Machine, Oddities};
+use dev::machine::{Claim, ClusterName, Lab, Machine, Oddities, Stage};
 use fleet::file::Ssh;
 use fleet::provider;
 use host::files::FileSpec;
@@ -68,6 +68,9 @@ fn create(
     let claim = lab.claim(cluster).map_err(dev::cluster::ClusterError::from)?;
     let host = command.context.host;
     for wanted in wanted {
+        if resume(&claim, &wanted.name)? {
+            continue;
+        }
         for machine in add_plain(&claim, std::slice::from_ref(&rootfs), &[&wanted.name])? {
             let (key, tag) = (key(lab, cluster), json!(wanted).to_string());
             if host.info(&key)?.is_none() {
@@ -90,6 +93,16 @@ fn create(
         }
     }
     Ok(())
+}
+
+/// Starts a machine that has stopped, as after a reboot of the host, and so was not listed. Returns whether it is complete.
+fn resume(claim: &Claim<'_>, name: &str) -> Result<bool, DevError> {
+    let is_it = |(machine, stage): &(Machine, Stage)| machine.name() == name && *stage != Stage::Announced;
+    let Some((machine, _)) = claim.machines().into_iter().find(is_it) else { return Ok(false) };
+    if !machine.is_running()? {
+        claim.start(&machine).map_err(dev::cluster::ClusterError::from)?;
+    }
+    Ok(machine.command(&["test", "-s", TAG]).run()?.success())
 }
 
 fn delete(lab: &Lab, cluster: &ClusterName, unwanted: &[provider::Machine]) -> Result<(), DevError> {

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster::artifacts::layout::THIS_PROGRAM;
-use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Endpoint, IpFamilies, Kubeadm};
+use dev::cluster::{Cluster, ClusterError, ClusterSpec, ControlPlaneJoins, Endpoint, IpFamilies, Kubeadm};
 use dev::components::{self, ComponentSet, Image};
 use dev::machine::Lab;
 use dev::progress::Progress;
@@ -47,6 +47,7 @@ fn create(
     let name = &spec.name;
     if flags.bool(names::BARE) {
         for machine in cluster.machines() {
+            machine.hand_over().map_err(ClusterError::from)?;
             progress.tell(&format!("{machine}: {}, {}", machine.addresses().v4, machine.addresses().v6));
         }
         let text = format!("\nkubewright dev exec {name}/cp1\nkubewright dev down {name}\n");
