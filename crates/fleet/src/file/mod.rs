@@ -154,7 +154,7 @@ described! {
         #[serde(default)]
         pub hardened: bool,
         /// Whether Secrets are encrypted in etcd, and how.
-        #[changes(Rolling, "Each API server restarts once, and all Secrets are rewritten. If you delete the field, the cluster stays as it is.")]
+        #[changes(Rolling, "Each API server restarts once, all Secrets are rewritten, and etcd is defragmented. Existing backups and etcd's write-ahead log keep earlier values. If you delete the field, the cluster stays as it is.")]
         #[serde(default)]
         pub encryption: Option<Encryption>,
         /// Encrypted remote backups of the cluster, for `kubewright cluster restore`.

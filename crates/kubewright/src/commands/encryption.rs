@@ -116,8 +116,8 @@ fn finished(key: &KeyName) -> String {
     }
     format!(
         "\nAll API servers encrypt with {key}, and no value in etcd needs another key.\n\n\
-         Remove earlier revisions from etcd's files, then save a snapshot with the keys:\n  \
-         kubewright etcd defrag --compact\n  kubewright etcd snapshot save FILE --with-pki\n"
+         Existing snapshots and backups, and etcd's write-ahead log, keep earlier values. Save a snapshot with the keys:\n  \
+         kubewright etcd snapshot save FILE --with-pki\n"
     )
 }
 

@@ -252,6 +252,10 @@ fn question(
             "Then {dropped} will be removed from all control-plane nodes. Earlier etcd snapshots can be restored only if they were saved with --with-pki."
         ));
     }
+    lines.extend(target.key().encrypts().then(|| {
+        "To remove the earlier values, etcd is compacted and defragmented, and the copies of etcd that upgrades have kept are deleted."
+            .to_owned()
+    }));
     lines.extend(restarts.then(|| "Each API server restarts once, one at a time.".to_owned()));
     lines.extend(replaces.then(|| "This replaces the change that is not finished.".to_owned()));
     format!("{}\nContinue?", lines.join("\n"))

@@ -11,6 +11,7 @@ use cluster::kube::ApiError;
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError};
 use kubeadm::actions::error::ChangeError;
+use kubeadm::actions::etcd::error::CareError;
 use kubeadm::context::question::Unconfirmed;
 use kubeadm::observed::self_hosted::SelfHosted;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
@@ -77,6 +78,8 @@ pub enum EncryptionError {
         "{count} values in etcd are not rewritten, so the old keys stay; the first is {first:?}: {reason}"
     )]
     NotRewritten { count: usize, first: String, reason: String },
+    #[error("all objects are encrypted, but their earlier values cannot be removed from etcd's database")]
+    NotCleared(#[source] CareError),
     /// Each key that is missing, with the number of values that need it.
     #[error("the API server could not read the snapshot: it lacks {}", lacking(missing))]
     SnapshotUnreadable { missing: Vec<(Protection, usize)> },
@@ -100,6 +103,7 @@ impl Explain for EncryptionError {
             Self::Change(e) => e,
             Self::Access(e) => e,
             Self::Etcd(e) => e,
+            Self::NotCleared(e) => e,
             _ => return None,
         })
     }
@@ -125,6 +129,7 @@ impl Explain for EncryptionError {
             | Self::Api(_)
             | Self::Change(_)
             | Self::Access(_)
+            | Self::NotCleared(_)
             | Self::Etcd(_) => return self.inner_code(),
         })
     }
@@ -157,6 +162,10 @@ impl Explain for EncryptionError {
             Self::NotLoaded { .. } => format!("look for the cause in the log of kube-apiserver, fix it, then run: {RESUME}"),
             Self::OthersBehind { .. } => format!("run this on those nodes, then here again: {RESUME}"),
             Self::NotRewritten { .. } => format!("fix the cause or delete these objects, then run: {RESUME}"),
+            Self::NotCleared(_) => format!(
+                "all etcd members must be healthy (kubewright etcd status); then run: {RESUME}. If others run this etcd, ask them to \
+                 compact and defragment it, and run: kubewright encryption abort"
+            ),
             Self::SnapshotUnreadable { .. } => {
                 "if the snapshot was saved with --with-pki, add --key-file FILE, and --pki FILE unless that is beside the snapshot. Otherwise, or if you manage the EncryptionConfiguration \
                  yourself, add the missing keys to it on every control-plane node"

@@ -7,6 +7,7 @@
 
 mod abort;
 mod begin;
+mod earlier_values;
 mod error;
 mod keyring;
 mod plan;

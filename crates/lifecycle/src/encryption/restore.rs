@@ -12,7 +12,7 @@ use cluster::etcd::Protection;
 use cluster::etcd::kms::{KmsError, Socket};
 use cluster::etcd::snapshot::Protections;
 use host::files::FileSpec;
-use host::{HostError, Secret};
+use host::{Diagnostic, HostError, Secret};
 use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
 use kubeadm::notes::Note;
@@ -23,6 +23,7 @@ use kubeadm::{Context, Event};
 
 use super::EncryptionError;
 use super::abort::remove_plan;
+use super::earlier_values::clear_databases;
 use super::keyring::{Keyring, SECRETS};
 use super::resources::Storage;
 use super::rewrite::rewrite;
@@ -219,9 +220,19 @@ pub(crate) async fn reconcile(
         Some(plugin) => Some(site.kms_key_id(&plugin).await?),
         None => None,
     };
-    rewrite(&site, (&wider, &own.keyring()?), kms_key_id).await?;
+    let staying = own.keyring()?;
+    let rewritten = rewrite(&site, (&wider, &staying), kms_key_id).await?;
     context.host.write_file(&FileSpec::new(&own.path, 0o600, own.content.expose()))?;
-    Ok(Note::KeysBeforeRestore.of(context).remove(context.host).map(drop)?)
+    Note::KeysBeforeRestore.of(context).remove(context.host)?;
+    // The cluster works without this, and other members may still be down.
+    if rewritten > 0
+        && staying.writer.key().encrypts()
+        && let Err(e) = clear_databases(context, &Disruption::exempt(permit)?, &staying).await
+    {
+        let reason = Diagnostic::of(&e).one_line();
+        context.tell(Event::warning(format!("{reason}; run later: kubewright etcd defrag --compact")));
+    }
+    Ok(())
 }
 
 /// Fails if etcd's data needs keys that the API server lacks. A file that the user manages is never changed.

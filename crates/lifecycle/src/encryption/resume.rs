@@ -21,6 +21,7 @@ use kubeadm::{Context, Event};
 use tokio::time::sleep;
 
 use super::EncryptionError;
+use super::earlier_values::{clear_databases, delete_upgrade_copies};
 use super::keyring::Keyring;
 use super::plan::{Plan, Step};
 use super::rewrite::rewrite;
@@ -89,7 +90,7 @@ pub(super) async fn carry_out(
             }
         };
         if nodes.is_empty() {
-            rewritten += end_step(site, plan, (&now, &last)).await?;
+            rewritten += end_step(site, permit, plan, (&now, &last)).await?;
             continue;
         }
         let Some(limit) = limits.others else { return Ok(EncryptionOutcome::Awaited { step, nodes }) };
@@ -159,6 +160,10 @@ async fn take_step(
         wiring.store(site).await?;
     }
     if !is_written {
+        // This precedes the file, after which no run returns to this node.
+        if plan.step == Step::Drop && now.writer.key().encrypts() {
+            delete_upgrade_copies(context)?;
+        }
         if used.is_none_or(|used| used.path != site.path) {
             former_copy::keep(context.host, context.reporter, &site.path, plan.file())?;
         } else {
@@ -265,6 +270,7 @@ async fn wait_until_loaded(site: &Site<'_>, plan: &Plan) -> Result<(), Encryptio
 /// Ends a step that all API servers have taken. Returns how many objects were rewritten.
 async fn end_step(
     site: &Site<'_>,
+    permit: &Permit,
     mut plan: Plan,
     (now, last): (&Keyring, &Keyring),
 ) -> Result<usize, EncryptionError> {
@@ -282,10 +288,26 @@ async fn end_step(
             }
             plan.step = Step::Drop;
         }
-        Step::Drop => return plan.remove(site).await.map(|_| 0),
+        Step::Drop => return finish(site, permit, &plan, last).await.map(|()| 0),
     }
     plan.store(site).await?;
     Ok(rewritten)
+}
+
+/// Removes the earlier values from etcd, and only then the plan, so that an interrupted run resumes here.
+async fn finish(site: &Site<'_>, permit: &Permit, plan: &Plan, last: &Keyring) -> Result<(), EncryptionError> {
+    if !last.writer.key().encrypts() {
+        return plan.remove(site).await.map(drop);
+    }
+    Disruption::during(site.context, permit, &Outage::of_members(), async |disruption| {
+        // Another node may have finished while this one waited for the lock.
+        if Plan::load(site).await?.is_some() {
+            clear_databases(site.context, disruption, last).await?;
+            plan.remove(site).await?;
+        }
+        Ok(())
+    })
+    .await
 }
 
 /// If a KMS writes, waits until all API servers use its current key, and returns the id of that key.

@@ -4,7 +4,6 @@
 
 pub mod create;
 mod create_error;
-pub mod defrag;
 pub(crate) mod disk_thresholds;
 mod events;
 mod failing_member;

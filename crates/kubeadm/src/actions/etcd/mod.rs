@@ -3,6 +3,7 @@
 mod abandoned;
 pub mod alarm;
 pub mod change;
+pub mod defrag;
 pub mod error;
 pub mod founding;
 pub mod halt;

@@ -18,7 +18,8 @@ pub const ENCRYPTION: Command = Command::group(
 on a control-plane node.
 
 Every change has three steps: all API servers learn the new key; all write with it, and the stored objects are rewritten; all drop the
-old key. The old key is dropped only after a scan of etcd finds no value that needs it. If a run is interrupted, run it again."#,
+old key. The old key is dropped only after a scan of etcd finds no value that needs it. Then etcd is compacted and defragmented, which
+removes the earlier values from its database. If a run is interrupted, run it again."#,
 )
 .offered(OURS);
 

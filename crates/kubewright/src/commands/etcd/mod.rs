@@ -10,7 +10,7 @@ pub(super) mod status;
 
 use host::{Code, Explain};
 use kubeadm::observed::etcd::access::EtcdPurpose;
-use lifecycle::etcd::defrag::{History, defragment};
+use kubeadm::actions::etcd::defrag::{History, defragment};
 use serde_json::json;
 
 use super::{Command, Failure, wait};

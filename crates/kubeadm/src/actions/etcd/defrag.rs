@@ -3,15 +3,16 @@
 use std::time::{Duration, Instant};
 
 use cluster::etcd::{Client, Member};
-use kubeadm::Context;
-use kubeadm::actions::components::disruption::{Disruption, Outage};
-use kubeadm::actions::etcd::error::CareError;
-use kubeadm::context::event::Notice;
-use kubeadm::context::event::etcd::EtcdNotice;
-use kubeadm::observed::etcd::access::{self, EtcdPurpose};
-use kubeadm::observed::etcd::members;
-use kubeadm::observed::etcd::status::{ClusterStatus, Role};
-use kubeadm::situation::{Operation, Permit};
+
+use crate::Context;
+use crate::actions::components::disruption::{Disruption, Outage};
+use crate::actions::etcd::error::CareError;
+use crate::context::event::Notice;
+use crate::context::event::etcd::EtcdNotice;
+use crate::observed::etcd::access::{self, EtcdPurpose};
+use crate::observed::etcd::members;
+use crate::observed::etcd::status::{ClusterStatus, Role};
+use crate::situation::{Operation, Permit};
 
 /// Whether old revisions are compacted first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,21 +37,30 @@ pub async fn defragment(
 ) -> Result<(), CareError> {
     let permit = Permit::on_host(context, Operation::EtcdDefrag)?;
     let client = access::connect_to(context, purpose).await?;
-    Disruption::during(context, &permit, &Outage::of_members(), async |_| {
-        defragment_all(context, &client, history).await
+    Disruption::during(context, &permit, &Outage::of_members(), async |disruption| {
+        defragment_members(context, disruption, &client, history).await
     })
     .await
 }
 
-async fn defragment_all(context: Context<'_>, client: &Client, history: History) -> Result<(), CareError> {
+/// Like [`defragment`], as a part of another operation.
+pub async fn defragment_members(
+    context: Context<'_>,
+    _: &Disruption,
+    client: &Client,
+    history: History,
+) -> Result<(), CareError> {
     let mut status = members::pass(client).await?;
-    if history == History::Compacted {
-        let revision = status.revision();
+    let compacted = (history == History::Compacted).then(|| status.revision());
+    if let Some(revision) = compacted {
         context.tell(Notice::from(EtcdNotice::Compacting(revision)).into());
-        client.compact(revision).await?;
     }
     let mut done: Vec<u64> = Vec::new();
     while let Some(member) = next(&status, &done) {
+        // All members compact after the first request, but only the one that is asked waits until it has finished.
+        if let Some(revision) = compacted {
+            client.at(&member.client_urls).compact(revision).await?;
+        }
         rewrite(context, client, &member).await?;
         done.push(member.id);
         status = members::pass(client).await?;
@@ -86,7 +96,7 @@ async fn rewrite(context: Context<'_>, client: &Client, member: &Member) -> Resu
 
 #[cfg(test)]
 mod tests {
-    use kubeadm::testbed::etcd_members::{answering, cluster};
+    use crate::testbed::etcd_members::{answering, cluster};
 
     use super::*;
 
