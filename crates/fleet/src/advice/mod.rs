@@ -142,6 +142,7 @@ mod tests {
             ("init", "install it: kubewright node prepare --bundle FILE"),
             ("reset", "stop the Pods (crictl rmp --force), or raise etcd's --quota-backend-bytes"),
             ("etcd restore copy", "if the CA was replaced, add --force"),
+            ("encryption rotate --yes", "only if they were saved with --with-pki"),
             ("", "accept the change with --accept, or add --yes"),
         ] {
             assert_eq!(fit(command, text), text);

@@ -104,6 +104,7 @@ pub const COUNTERPARTS: &[(&str, &str, Counterpart)] = &[
     ("certs rotate-ca", "accept-loss", Same("cluster rotate-ca")),
     ("certs rotate-ca", "restart-workloads", Same("cluster rotate-ca")),
     ("certs rotate-ca", "trial", Same("cluster rotate-ca")),
+    (SCHEDULE, "with-pki", ByHand),
     (ANY, "allow-quorum-loss", ByHand),
     (ANY, "apiserver-bind-port", ByHand),
     (ANY, "bin-dir", ByHand),
@@ -144,7 +145,6 @@ pub const COUNTERPARTS: &[(&str, &str, Counterpart)] = &[
     (ANY, "token", ByHand),
     (ANY, "upload-certs", ByHand),
     (ANY, "windows", ByHand),
-    (ANY, "with-pki", ByHand),
     (ANY, "yes", ByHand),
 ];
 

@@ -99,8 +99,8 @@ fn change(command: &Command<'_>, wanted: EncryptionGoal) -> Result<EncryptionOut
     let context = command.context;
     if wanted != EncryptionGoal::Disable && schedule::omits_keys(context).map_err(|e| Failure::of(&e))? {
         context.tell(Event::warning(
-            "this node saves etcd snapshots without the keys, so they cannot be restored after a rotation or on other machines. Add \
-             --with-pki: kubewright etcd snapshot schedule",
+            "this node saves etcd snapshots without the keys, so they cannot be restored after a rotation or on other machines. \
+             Schedule them again with the keys: kubewright etcd snapshot schedule --directory DIRECTORY --with-pki --key-file FILE",
         ));
     }
     let (mut people, mut nobody) = (io::stdin().lock(), io::empty());
