@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cluster::api::endpoint::parse_host_port;
 use cluster::artifacts::node_labels::ZONE;
+use cluster::artifacts::upload_certs::{ENCRYPTION_ARGUMENT, ENCRYPTION_RELOAD_ARGUMENT};
 use host::ShellWord;
 use host::diagnostic::Fault;
 use kubeadm::observed::shutdown_delay;
@@ -161,11 +162,19 @@ impl Fleet<'_> {
     pub(crate) fn init(&self, site: Site<'_>) -> Result<(), FleetError> {
         let mut first = self.complete(site.host.creating(), site)?;
         first["bootstrapTokens"] = json!([{ "ttl": UNUSED_TOKEN }]);
-        let mut cluster = self.cluster();
+        let (mut cluster, mut arguments) = (self.cluster(), Vec::new());
         if self.file.present(Role::ControlPlane).count() > 1 {
             let delay = shutdown_delay::render(shutdown_delay_for(self.file.hosts.len()));
-            let configurations = cluster.iter_mut().filter(|it| it["kind"] == "ClusterConfiguration");
-            configurations.for_each(|it| add_argument(it, "apiServer", shutdown_delay::ARGUMENT, &delay));
+            arguments.push((shutdown_delay::ARGUMENT, delay));
+        }
+        if let Some(key) = self.file.first_key()
+            && site.connection.query(&key)?
+        {
+            let path = key.path.display().to_string();
+            arguments.extend([(ENCRYPTION_ARGUMENT, path), (ENCRYPTION_RELOAD_ARGUMENT, "true".into())]);
+        }
+        for configuration in cluster.iter_mut().filter(|it| it["kind"] == "ClusterConfiguration") {
+            arguments.iter().for_each(|(name, value)| add_argument(configuration, "apiServer", name, value));
         }
         let config = documents(&[first], &cluster);
         self.with_network(site.connection, |network| {

@@ -98,7 +98,9 @@ pub enum FleetError {
         help: Option<String>,
     },
     /// A machine that would be deleted has a claimed local volume. Nothing was changed.
-    #[error("deleting these machines may destroy the data of local PersistentVolumes, so the run does not begin")]
+    #[error(
+        "deleting these machines may destroy the data of local PersistentVolumes, so the run does not begin"
+    )]
     VolumesLost {
         /// The volumes, each with its node.
         faults: Vec<Fault>,

@@ -66,7 +66,9 @@ impl Machine {
     pub fn hand_over(&self) -> Result<(), ClaimError> {
         let path = self.unused_path();
         match std::fs::remove_file(&path) {
-            Err(source) if source.kind() != io::ErrorKind::NotFound => Err(ClaimError::Write { path, source }),
+            Err(source) if source.kind() != io::ErrorKind::NotFound => {
+                Err(ClaimError::Write { path, source })
+            }
             _ => Ok(()),
         }
     }

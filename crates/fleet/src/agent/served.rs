@@ -40,7 +40,7 @@ serve! {
     ],
     lifecycle::backup::requests => [ObserveClusterUid, ListWaitingBackups],
     lifecycle::drift::requests => [ListDrift, RecordRunStart, RecordBaseline, ResolveDrift],
-    lifecycle::encryption::requests => [CompareEncryption],
+    lifecycle::encryption::requests => [CompareEncryption, PlaceFirstKey],
     lifecycle::etcd::requests => [
         ObserveSurvivor, HaltMember, SetMemberAside, StartMember, StartMemberAndWait, RecordRestore,
         EndRestore, CheckRestoreDuty, VerifyUploadedBackup, RemoveUploadedBackup,

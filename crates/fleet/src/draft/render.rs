@@ -1,5 +1,6 @@
 //! Writes a draft as a cluster file, with comments for a first-time user.
 
+use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
 use kubeadm::network::Source;
 use serde_json::{Map, Value, json};
 use upstream::containerd::LONG_TERM;
@@ -80,6 +81,11 @@ impl Draft {
         }
         if let Some(encryption) = &self.encryption {
             section("These resources are encrypted in etcd, with a new key.", encryption_line(encryption));
+        } else if !self.exists && !json!(self.kubeadm).to_string().contains(ENCRYPTION_ARGUMENT) {
+            section(
+                "Secrets are encrypted in etcd, with a key on the control-plane nodes.",
+                "encryption: true".into(),
+            );
         }
         for Companion { name, field: (field, value), source: (setting, _), .. } in &self.companions {
             section(

@@ -49,6 +49,14 @@ fn what_a_host_says_of_its_cluster_does_not_decide_what_runs_here() {
 }
 
 #[test]
+fn only_a_new_cluster_is_encrypted_by_default() {
+    let mut draft = from_addresses(&["10.0.0.1".into()], &[], &Login::default());
+    assert_eq!(read_back(&draft).encryption.unwrap().words(), ["enable"]);
+    draft.exists = true;
+    assert!(read_back(&draft).encryption.is_none());
+}
+
+#[test]
 fn no_answer_adds_lines_to_the_file() {
     let objects =
         Objects { version: "v1.37.0\nprovider: {program: x, cluster: y}".into(), ..Objects::default() };

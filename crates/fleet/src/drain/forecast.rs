@@ -50,12 +50,14 @@ impl DrainOutlook {
                 && finding.node.as_ref().is_some_and(|node| self.deleted_machines.contains(node))
         };
         let lost = self.forecast.findings.iter().filter(is_lost);
-        let unknown = self.unknown.iter().map(|reason| format!("the PersistentVolumes cannot be listed: {reason}"));
+        let unknown =
+            self.unknown.iter().map(|reason| format!("the PersistentVolumes cannot be listed: {reason}"));
         let faults: Vec<Fault> = lost
             .map(|finding| fault(finding.node.clone(), finding.message.clone()))
             .chain(unknown.map(|message| fault(None, message)))
             .collect();
-        let line = DrainSettings { delete_local_volumes: true, ..settings.clone() }.render_with(Losses::default());
+        let line =
+            DrainSettings { delete_local_volumes: true, ..settings.clone() }.render_with(Losses::default());
         let help = format!(
             "move the data, and delete the claims and their PersistentVolumes; to accept the loss, set this in the cluster file: {line}"
         );

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lifecycle::addons::manifests::requests::{
-    AdoptClaims, ApplyObjects, CheckReadiness, CompareObjects, FinishEntry, ForgetJobs, LoadInventory, RecordRelease,
-    RemoveObjects,
+    AdoptClaims, ApplyObjects, CheckReadiness, CompareObjects, FinishEntry, ForgetJobs, LoadInventory,
+    RecordRelease, RemoveObjects,
 };
 use lifecycle::addons::manifests::{
     DEFINITION, InventoryEntry, ObjectId, Objects, Obstacle, ReleaseRecord, RemovalOrder,

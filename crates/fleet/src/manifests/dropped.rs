@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use lifecycle::addons::manifests::requests::{CheckRemoval, FindClaims};
-use lifecycle::addons::manifests::{CREATED, ClaimOrigin, InventoryEntry, ObjectFate, ObjectId, RemovalOrder};
+use lifecycle::addons::manifests::{
+    CREATED, ClaimOrigin, InventoryEntry, ObjectFate, ObjectId, RemovalOrder,
+};
 
 use super::helm::{HelmError, Release};
 use crate::FleetError;
@@ -13,8 +15,7 @@ use crate::file::{ManifestEntry, State};
 use crate::plan::Note;
 
 const REPAIR_API: &str = "repair or delete its APIService: kubectl get apiservices";
-const DELETE_CLAIMS: &str =
-    "if the data is no longer needed, delete each claim first: kubectl -n NAMESPACE delete pvc NAME --wait=false";
+const DELETE_CLAIMS: &str = "if the data is no longer needed, delete each claim first: kubectl -n NAMESPACE delete pvc NAME --wait=false";
 
 /// The objects and the release of one entry that the file has dropped, each with its fate.
 pub(super) struct Dropped<'a> {
@@ -159,7 +160,9 @@ impl<'a> Dropped<'a> {
                     if self.order.is_absent {
                         DELETE_CLAIMS.into()
                     } else {
-                        format!("to remove the release, and the claims of its StatefulSets with their data, {absent}")
+                        format!(
+                            "to remove the release, and the claims of its StatefulSets with their data, {absent}"
+                        )
                     },
                 ),
                 ObjectFate::Unknown(api) => {

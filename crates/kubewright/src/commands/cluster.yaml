@@ -74,7 +74,7 @@ hosts:
   ssh: {address: 10.0.0.21}
 
 # What may be lost when a node is drained, and how long its Pods may take to leave it. waitFor is a command that must
-# succeed before each drain, such as [./storage-is-healthy].
+# succeed before each drain, such as [./storage-is-healthy]. deleteLocalVolumes concerns machines that a provider deletes.
 drain: {deleteEmptydirData: false, deleteUnmanaged: false, deleteLocalVolumes: false, timeout: 10m, waitFor: []}
 
 # How many worker nodes are upgraded at once, how many hosts may fail before the run ends, and what an upgrade
@@ -92,7 +92,7 @@ hardened: false
 
 # Secrets encrypted in etcd: true, or {provider: secretbox, resources: [secrets]}, or {kms: unix:///run/kms.sock}. Without the field,
 # the cluster stays as it is.
-# encryption: true
+encryption: true
 
 # Encrypted remote backups, for `kubewright cluster restore`. The files stand beside this one; `age-keygen` makes a key.
 # backup: {to: s3://backups/prod, key: backup.key, credentials: s3.env, trust: s3-ca.crt, every: 6h, keep: 28, drillEvery: 24h}

@@ -20,6 +20,17 @@ fn programs_hear_of_machines_that_come_and_go() {
 }
 
 #[test]
+fn the_first_api_server_of_a_new_cluster_starts_with_a_key() {
+    let stage = Stage::new();
+    stage.succeeds("a", UP);
+    assert!(stage.file("a/cluster.yaml").contains("\nencryption: true\n"));
+    let told = stage.told();
+    assert!(place(&told, "firstKey") < place(&told, ": init"), "{told:#?}");
+    let configuration = stage.file(&format!("hosts/cp1.{}/configuration", stage.name("a/cluster.yaml")));
+    assert!(configuration.contains("/etc/kubernetes/pki/kubewright-encryption.yaml"), "{configuration}");
+}
+
+#[test]
 fn clusters_of_two_directories_have_nothing_in_common() {
     let stage = Stage::new();
     stage.succeeds("a", UP);

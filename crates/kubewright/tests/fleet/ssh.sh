@@ -134,6 +134,7 @@ while read -r question; do
     case $question in
     '"edits"' | '{"listen"'*) echo '{"Ok":[]}' ;;
     '{"settings"'* | '{"fields"'* | '{"ownSettings"'* | '{"addons"'*) echo '{"Ok":{}}' ;;
+    '{"firstKey"'*) echo '{"Ok":true}' ;;
     '{"bundle"'*) echo "{\"Ok\":$(has lacks || echo '{}')}" ;;
     '{"mark"'*) mark "$question"; echo '{"Ok":null}' ;;
     '"confirm"') if [ -e "$host/lost" ]; then echo '{"Ok":"another run"}'; else echo '{"Ok":null}'; fi ;;

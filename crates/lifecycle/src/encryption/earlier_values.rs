@@ -10,7 +10,7 @@ use host::{HostError, KeepTop};
 use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::etcd::defrag::{History, defragment_members};
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
-use kubeadm::change::static_pods::SNAPSHOT;
+use kubeadm::change::ETCD_SNAPSHOT;
 use kubeadm::observed::etcd::access;
 use kubeadm::{Context, Event};
 
@@ -27,7 +27,9 @@ pub(super) async fn clear_databases(
     keyring: &Keyring,
 ) -> Result<(), EncryptionError> {
     let client = access::connect(context).await?;
-    defragment_members(context, disruption, &client, History::Compacted).await.map_err(EncryptionError::NotCleared)?;
+    defragment_members(context, disruption, &client, History::Compacted)
+        .await
+        .map_err(EncryptionError::NotCleared)?;
     // Beside the key file, the log exposes nothing more.
     if keyring.writer.is_kms() || EtcdMemberHost::observe(context.host)?.is_none() {
         context.tell(Event::warning(
@@ -43,11 +45,11 @@ pub(super) fn delete_upgrade_copies(context: Context<'_>) -> Result<(), HostErro
     let (host, directory) = (context.host, Path::new(TEMP_DIR));
     for name in host.list(directory)?.unwrap_or_default() {
         let (backup, name) = (directory.join(&name), name.to_string_lossy());
-        let snapshot = backup.join(SNAPSHOT);
+        let snapshot = backup.join(ETCD_SNAPSHOT);
         let deleted = if name.starts_with(DATA_COPY) {
-            host.remove_tree(&backup, KeepTop::No)?;
+            host.remove_tree(&backup, KeepTop::Remove)?;
             backup
-        } else if name.starts_with("kubeadm-backup-") && host.remove_file(&snapshot)? {
+        } else if name.starts_with("kubeadm-backup-manifests-") && host.remove_file(&snapshot)? {
             snapshot
         } else {
             continue;
@@ -79,7 +81,10 @@ mod tests {
         }
         Testbed::new(machine).run(async |context| {
             delete_upgrade_copies(context).unwrap();
-            assert_eq!(files.each_ref().map(|path| context.host.exists(Path::new(path))), [false, false, true, true]);
+            assert_eq!(
+                files.each_ref().map(|path| context.host.exists(Path::new(path))),
+                [false, false, true, true]
+            );
         });
     }
 }

@@ -9,6 +9,7 @@ mod abort;
 mod begin;
 mod earlier_values;
 mod error;
+mod first_key;
 mod keyring;
 mod plan;
 pub mod requests;

@@ -295,7 +295,12 @@ async fn end_step(
 }
 
 /// Removes the earlier values from etcd, and only then the plan, so that an interrupted run resumes here.
-async fn finish(site: &Site<'_>, permit: &Permit, plan: &Plan, last: &Keyring) -> Result<(), EncryptionError> {
+async fn finish(
+    site: &Site<'_>,
+    permit: &Permit,
+    plan: &Plan,
+    last: &Keyring,
+) -> Result<(), EncryptionError> {
     if !last.writer.key().encrypts() {
         return plan.remove(site).await.map(drop);
     }

@@ -26,7 +26,7 @@ use super::EncryptionError;
 use super::keyring::{Fault, Keyring};
 
 /// The private keys that all control-plane nodes share. The first that exists seals the plan.
-const SHARED_KEYS: [&str; 2] = ["sa.key", "ca.key"];
+pub(super) const SHARED_KEYS: [&str; 2] = ["sa.key", "ca.key"];
 
 /// A control-plane node.
 pub(super) struct Site<'a> {

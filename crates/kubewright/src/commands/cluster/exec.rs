@@ -27,8 +27,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     if let Some(unknown) = wanted.iter().find(|name| !file.hosts.iter().any(|host| host.name == **name)) {
         return Err(invalid(format!("the file names no host {unknown}")));
     }
-    let is_target =
-        |host: &&HostSpec| if wanted.is_empty() { host.state == State::Present } else { wanted.contains(&host.name) };
+    let is_target = |host: &&HostSpec| {
+        if wanted.is_empty() { host.state == State::Present } else { wanted.contains(&host.name) }
+    };
     let targets: Vec<&HostSpec> = file.hosts.iter().filter(is_target).collect();
     let width = targets.iter().map(|host| host.name.len()).max().unwrap_or_default();
     let arrival = connect_except(command, &file, &all_but(&file, &targets))?;

@@ -108,7 +108,8 @@ fn row<'a>(
 ) -> Row<'a> {
     let node = nodes.get(host.name.as_str());
     let facts = seen.hosts.get(&host.name).map(|(facts, _)| facts);
-    let is_foreign = facts.is_some_and(|facts| fleet::plan::of_other_cluster(file, &seen.hosts, facts).is_some());
+    let is_foreign =
+        facts.is_some_and(|facts| fleet::plan::of_other_cluster(file, &seen.hosts, facts).is_some());
     let without_remnant = match (facts.map(|facts| facts.node.is_some()), node) {
         _ if is_foreign => (false, FOREIGN),
         // Without any node in the list, the cluster has not been asked.

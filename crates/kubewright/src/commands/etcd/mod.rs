@@ -9,8 +9,8 @@ mod snapshot;
 pub(super) mod status;
 
 use host::{Code, Explain};
-use kubeadm::observed::etcd::access::EtcdPurpose;
 use kubeadm::actions::etcd::defrag::{History, defragment};
+use kubeadm::observed::etcd::access::EtcdPurpose;
 use serde_json::json;
 
 use super::{Command, Failure, wait};

@@ -46,11 +46,14 @@ impl Cluster {
             let used = |claim: Value| {
                 let metadata = &claim["metadata"];
                 let neighbours = objects.iter().filter(|object| object["metadata"]["namespace"] == namespace);
-                let origin = neighbours.filter_map(|object| origin(metadata, object)).min_by_key(|it| *it as u8)?;
+                let origin =
+                    neighbours.filter_map(|object| origin(metadata, object)).min_by_key(|it| *it as u8)?;
                 let id = ObjectId { api_version: "v1".into(), kind: CLAIM.into(), ..ObjectId::of(&claim) };
                 metadata["deletionTimestamp"].is_null().then_some(UsedClaim { id, origin })
             };
-            claims.extend(self.client.summarize(&ObjectPath::collection("v1", CLAIM, namespace)?, None, used).await?);
+            claims.extend(
+                self.client.summarize(&ObjectPath::collection("v1", CLAIM, namespace)?, None, used).await?,
+            );
         }
         Ok(claims)
     }
@@ -72,16 +75,19 @@ impl Cluster {
 fn origin(claim: &Value, object: &Value) -> Option<ClaimOrigin> {
     let (name, annotations) = (claim["name"].as_str()?, &object["metadata"]["annotations"]);
     let is_of_template = |template: &Value| {
-        let prefix = format!("{}-{}-", template["metadata"]["name"].as_str()?, object["metadata"]["name"].as_str()?);
+        let prefix =
+            format!("{}-{}-", template["metadata"]["name"].as_str()?, object["metadata"]["name"].as_str()?);
         name.strip_prefix(&prefix)?.parse::<u32>().ok()
     };
     let mut templates = object["spec"]["volumeClaimTemplates"].as_array().into_iter().flatten();
     let has_template = object["kind"] == "StatefulSet" && templates.any(|it| is_of_template(it).is_some());
     // The controller gives its claims the labels of the selector. A claim without them was made by hand, perhaps for restored data.
     let selector = object["spec"]["selector"]["matchLabels"].as_object();
-    let is_labelled = selector.is_some_and(|all| all.iter().all(|(key, value)| claim["labels"][key] == *value));
+    let is_labelled =
+        selector.is_some_and(|all| all.iter().all(|(key, value)| claim["labels"][key] == *value));
     let mut volumes = POD_VOLUMES.iter().filter_map(|pointer| object.pointer(pointer)?.as_array()).flatten();
-    let is_mounted = has_template || volumes.any(|volume| volume["persistentVolumeClaim"]["claimName"] == name);
+    let is_mounted =
+        has_template || volumes.any(|volume| volume["persistentVolumeClaim"]["claimName"] == name);
     let release = &claim["annotations"][HELM_RELEASE];
     if has_template && is_labelled && release.is_null() {
         Some(ClaimOrigin::StatefulSet)

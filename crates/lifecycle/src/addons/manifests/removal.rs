@@ -115,7 +115,8 @@ impl Cluster {
         for decision in decisions.iter_mut().filter(|decision| decision.fate == ObjectFate::Deleted) {
             let Some((_, object)) = &decision.found else { continue };
             let protected = |what: &str| ObjectFate::Protected(what.into());
-            let beside = claims.iter().map(|claim| &claim.id).filter(|id| id.namespace == decision.id.namespace);
+            let beside =
+                claims.iter().map(|claim| &claim.id).filter(|id| id.namespace == decision.id.namespace);
             let needing: Vec<ObjectId> = beside.filter(|_| is_secret_of_chart(object)).cloned().collect();
             decision.fate = if order.is_absent && object["metadata"]["deletionTimestamp"].is_string() {
                 ObjectFate::Deleted
@@ -185,8 +186,9 @@ impl Cluster {
                 return Ok(obstacle);
             }
         }
-        let settled =
-            decisions.iter().filter(|it| matches!(it.fate, ObjectFate::Gone | ObjectFate::Foreign | ObjectFate::Deleted));
+        let settled = decisions
+            .iter()
+            .filter(|it| matches!(it.fate, ObjectFate::Gone | ObjectFate::Foreign | ObjectFate::Deleted));
         let settled: BTreeSet<&ObjectId> = settled.map(|decision| &decision.id).collect();
         Inventory::change(&self.client, |inventory| {
             inventory.entry(entry).objects.retain(|id| !settled.contains(id))
@@ -208,7 +210,8 @@ impl Cluster {
             let Some((path, _)) = found.filter(|_| fate != ObjectFate::Deleted) else { continue };
             let mut annotations = json!({ KEEP.0: KEEP.1 });
             if let ObjectFate::NeededBy(claims) = &fate {
-                annotations[KEPT_FOR] = Vec::from_iter(claims.iter().map(|id| id.name.as_str())).join(",").into();
+                annotations[KEPT_FOR] =
+                    Vec::from_iter(claims.iter().map(|id| id.name.as_str())).join(",").into();
             }
             if fate != ObjectFate::Foreign && state.as_ref().is_some_and(|state| state.is_own) {
                 Inventory::change(&self.client, |inventory| inventory.assign(entry, &[id])).await?;
@@ -340,7 +343,8 @@ mod tests {
         let fate = |stored: &[Value], dropped: &[Value], is_absent| {
             let (api, _patches) = serve(stored, Value::Null);
             let order = RemovalOrder { release: Some("shop".into()), is_absent, ..order_of(dropped) };
-            let check = async |_: kubeadm::Context<'_>| connect(&api).await.check_removal(&order).await.unwrap();
+            let check =
+                async |_: kubeadm::Context<'_>| connect(&api).await.check_removal(&order).await.unwrap();
             Testbed::new(FakeHost::ready()).run(check).0.remove(0).fate
         };
         let (needed, all) = (ObjectFate::NeededBy(vec![ObjectId::of(&claim)]), [secret, web, claim]);

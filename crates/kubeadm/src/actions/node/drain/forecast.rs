@@ -93,7 +93,8 @@ pub enum Concern {
 pub async fn foresee(client: &Client, planned: &PlannedDrains) -> Result<DrainForecast, ApiError> {
     let (mut forecast, mut nodes) = (DrainForecast::default(), 0_usize);
     // A volume outlives the Node that an earlier run has removed.
-    let mut leaving: BTreeMap<_, _> = planned.leaving.iter().map(|name| (name.clone(), name.clone())).collect();
+    let mut leaving: BTreeMap<_, _> =
+        planned.leaving.iter().map(|name| (name.clone(), name.clone())).collect();
     let mut down = BTreeSet::new();
     let mut places = Places::default();
     let note_node = |node: Value| {
@@ -226,7 +227,11 @@ fn ends_by_itself(pod: &Value) -> bool {
     matches!(pod["spec"]["restartPolicy"].as_str(), Some("Never" | "OnFailure")) && (is_young || is_of_job)
 }
 
-fn of_volume(volume: &Value, leaving: &BTreeMap<String, String>, mounted: &MountedClaims) -> Option<DrainFinding> {
+fn of_volume(
+    volume: &Value,
+    leaving: &BTreeMap<String, String>,
+    mounted: &MountedClaims,
+) -> Option<DrainFinding> {
     let node = local_volumes::holder(volume, leaving).or_else(|| mounted.holder(volume))?;
     let text = |pointer: &str| volume.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let message = format!(
@@ -329,7 +334,10 @@ mod tests {
         let affinity = json!({ "required": { "nodeSelectorTerms": [{ "matchExpressions": [expression] }] } });
         let volume = json!({ "spec": { "claimRef": {}, "nodeAffinity": affinity } });
         let api = Api::start(move |request| {
-            (200, json!({ "items": Vec::from_iter(request.contains("/persistentvolumes").then_some(&volume)) }))
+            (
+                200,
+                json!({ "items": Vec::from_iter(request.contains("/persistentvolumes").then_some(&volume)) }),
+            )
         });
         let planned = PlannedDrains { leaving: ["w9".to_owned()].into(), ..PlannedDrains::default() };
         let (forecast, _) =

@@ -53,10 +53,14 @@ mod tests {
     #[test]
     fn a_host_path_volume_is_on_the_node_of_its_pod() {
         let holder = |node: &str, source: &str| {
-            let spec = json!({ "nodeName": node, "volumes": [{ "persistentVolumeClaim": { "claimName": "c" } }] });
+            let spec =
+                json!({ "nodeName": node, "volumes": [{ "persistentVolumeClaim": { "claimName": "c" } }] });
             let mut mounted = MountedClaims::default();
-            mounted.add(&json!({ "metadata": { "namespace": "n" }, "spec": spec }), &["w1".to_owned()].into());
-            mounted.holder(&json!({ "spec": { source: {}, "claimRef": { "namespace": "n", "name": "c" } } })).cloned()
+            mounted
+                .add(&json!({ "metadata": { "namespace": "n" }, "spec": spec }), &["w1".to_owned()].into());
+            mounted
+                .holder(&json!({ "spec": { source: {}, "claimRef": { "namespace": "n", "name": "c" } } }))
+                .cloned()
         };
         assert_eq!(holder("w1", "hostPath"), Some("w1".into()));
         assert_eq!((holder("w2", "hostPath"), holder("w1", "nfs")), (None, None));
