@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use cluster::artifacts::layout::TEMP_DIR;
-use host::{HostError, KeepTop};
+use host::{Diagnostic, HostError, KeepTop};
 use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::etcd::defrag::{History, defragment_members};
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
@@ -20,17 +20,27 @@ use super::keyring::Keyring;
 /// The prefix of the directories into which kubeadm copies etcd's data before an upgrade.
 const DATA_COPY: &str = "kubeadm-backup-etcd-";
 
-/// Removes the earlier revisions from the databases of all etcd members. `keyring` is the one that stays.
+/// Removes the earlier revisions from the databases of all etcd members.
 pub(super) async fn clear_databases(
     context: Context<'_>,
     disruption: &Disruption,
-    keyring: &Keyring,
 ) -> Result<(), EncryptionError> {
     let client = access::connect(context).await?;
     defragment_members(context, disruption, &client, History::Compacted)
         .await
-        .map_err(EncryptionError::NotCleared)?;
-    // Beside the key file, the log exposes nothing more.
+        .map_err(EncryptionError::NotCleared)
+}
+
+/// Like [`clear_databases`], for a caller that has finished, and so cannot be resumed.
+pub(super) async fn clear_databases_or_warn(context: Context<'_>, disruption: &Disruption) {
+    if let Err(e) = clear_databases(context, disruption).await {
+        let reason = Diagnostic::of(&e).one_line();
+        context.tell(Event::warning(format!("{reason}; run later: kubewright etcd defrag --compact")));
+    }
+}
+
+/// Warns if etcd's hosts do not have the key. Beside the key file, the log exposes nothing more.
+pub(super) fn warn_of_logs(context: Context<'_>, keyring: &Keyring) -> Result<(), HostError> {
     if keyring.writer.is_kms() || EtcdMemberHost::observe(context.host)?.is_none() {
         context.tell(Event::warning(
             "etcd's hosts do not have the key, but their write-ahead logs (member/wal) keep earlier values until etcd drops these \

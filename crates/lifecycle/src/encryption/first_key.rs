@@ -56,7 +56,8 @@ mod tests {
         for (path, content) in files {
             machine.file(path, *content);
         }
-        let run = Testbed::new(machine).run(async |context| {
+        let testbed = Testbed::new(machine);
+        let run = testbed.run(async |context| {
             let is_used = place(context, Path::new(KEYS), Cipher::Secretbox).unwrap();
             (is_used, context.host.read(Path::new(KEYS)).unwrap())
         });

@@ -12,7 +12,7 @@ use cluster::etcd::Protection;
 use cluster::etcd::kms::{KmsError, Socket};
 use cluster::etcd::snapshot::Protections;
 use host::files::FileSpec;
-use host::{Diagnostic, HostError, Secret};
+use host::{HostError, Secret};
 use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
 use kubeadm::notes::Note;
@@ -23,7 +23,7 @@ use kubeadm::{Context, Event};
 
 use super::EncryptionError;
 use super::abort::remove_plan;
-use super::earlier_values::clear_databases;
+use super::earlier_values::clear_databases_or_warn;
 use super::keyring::{Keyring, SECRETS};
 use super::resources::Storage;
 use super::rewrite::rewrite;
@@ -224,13 +224,8 @@ pub(crate) async fn reconcile(
     let rewritten = rewrite(&site, (&wider, &staying), kms_key_id).await?;
     context.host.write_file(&FileSpec::new(&own.path, 0o600, own.content.expose()))?;
     Note::KeysBeforeRestore.of(context).remove(context.host)?;
-    // The cluster works without this, and other members may still be down.
-    if rewritten > 0
-        && staying.writer.key().encrypts()
-        && let Err(e) = clear_databases(context, &Disruption::exempt(permit)?, &staying).await
-    {
-        let reason = Diagnostic::of(&e).one_line();
-        context.tell(Event::warning(format!("{reason}; run later: kubewright etcd defrag --compact")));
+    if rewritten > 0 && staying.writer.key().encrypts() {
+        clear_databases_or_warn(context, &Disruption::exempt(permit)?).await;
     }
     Ok(())
 }

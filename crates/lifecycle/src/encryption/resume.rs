@@ -21,7 +21,7 @@ use kubeadm::{Context, Event};
 use tokio::time::sleep;
 
 use super::EncryptionError;
-use super::earlier_values::{clear_databases, delete_upgrade_copies};
+use super::earlier_values::{clear_databases, clear_databases_or_warn, delete_upgrade_copies, warn_of_logs};
 use super::keyring::Keyring;
 use super::plan::{Plan, Step};
 use super::rewrite::rewrite;
@@ -307,8 +307,12 @@ async fn finish(
     Disruption::during(site.context, permit, &Outage::of_members(), async |disruption| {
         // Another node may have finished while this one waited for the lock.
         if Plan::load(site).await?.is_some() {
-            clear_databases(site.context, disruption, last).await?;
-            plan.remove(site).await?;
+            clear_databases(site.context, disruption).await?;
+            warn_of_logs(site.context, last)?;
+            // The plan has the new key, sealed with a key that every earlier backup has. So its last revision must go too.
+            if plan.remove(site).await? && !last.writer.is_kms() {
+                clear_databases_or_warn(site.context, disruption).await;
+            }
         }
         Ok(())
     })
