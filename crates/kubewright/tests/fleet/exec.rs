@@ -35,6 +35,8 @@ fn no_run_uses_the_connection_of_an_earlier_one() {
 fn nothing_runs_if_a_host_is_a_node_of_another_cluster() {
     let stage = cluster();
     stage.host("w1", &[("ca", "sha256:other")]);
+    // The cluster's own w1 is at another address.
+    stage.host("w2", &[("node", "w1"), ("ca", &stage.file("hosts/cp1/ca"))]);
     for has_hash in [true, false] {
         if !has_hash {
             stage.describe(HOSTS);
