@@ -15,7 +15,7 @@ use host::failed_reads::AfterFailedRead;
 pub use foresight::foresee;
 pub(crate) use keys::forge_for;
 pub use run::Run;
-pub use static_pods::{SNAPSHOT as ETCD_SNAPSHOT, StaticPods};
+pub use static_pods::StaticPods;
 
 pub use upgrade::UpgradeChange;
 

@@ -49,11 +49,44 @@ pub(super) fn prune(host: &dyn Host) -> Result<(), HostError> {
     Ok(())
 }
 
+/// Removes all copies of etcd's data, and returns their paths. The backups of manifests stay.
+pub fn remove_etcd_data(host: &dyn Host) -> Result<Vec<PathBuf>, HostError> {
+    let mut removed = Vec::new();
+    for (kind, path) in observe(host)? {
+        let snapshot = path.join(SNAPSHOT);
+        if kind == ETCD {
+            host.remove_tree(&path, KeepTop::Remove)?;
+            removed.push(path);
+        } else if host.remove_file(&snapshot)? {
+            removed.push(snapshot);
+        }
+    }
+    Ok(removed)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::plan::overlay::Overlay;
     use crate::testbed::fake_host::FakeHost;
+
+    #[test]
+    fn the_data_of_etcd_is_removed_without_the_manifests_beside_it() {
+        let files = [
+            "kubeadm-backup-etcd-1/etcd/member/snap/db",
+            "kubeadm-backup-manifests-1/etcd-snapshot.db",
+            "kubeadm-backup-manifests-1/etcd.yaml",
+            "own/etcd-snapshot.db",
+        ]
+        .map(|name| format!("{TEMP_DIR}/{name}"));
+        let mut machine = FakeHost::ready();
+        for path in &files {
+            machine.file(path, "");
+        }
+        let host = Overlay::over(&machine);
+        assert_eq!(remove_etcd_data(&host).unwrap().len(), 2);
+        assert_eq!(files.map(|path| host.exists(Path::new(&path))), [false, false, true, true]);
+    }
 
     #[test]
     fn the_newest_copy_of_each_kind_stays_and_so_does_the_newest_of_etcd() {

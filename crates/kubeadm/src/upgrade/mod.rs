@@ -22,7 +22,7 @@ mod given;
 mod guard;
 mod health;
 mod interrupted;
-pub(crate) mod kept_copies;
+pub mod kept_copies;
 mod kept_sizes;
 mod kubelet_files;
 mod kubelet_settings;
