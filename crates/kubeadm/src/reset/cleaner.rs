@@ -26,6 +26,7 @@ use crate::control_plane::hardened;
 use crate::observed::restored;
 use crate::plan::{Before, Interpreter, Step, Survey, Touch};
 use crate::situation::Permit;
+use crate::upgrade::guard;
 use crate::{CalledAs, Context, Difference, Event};
 
 /// The source location in log lines that kubeadm does not have.
@@ -136,8 +137,8 @@ impl Interpreter for Cleaner<'_> {
             }
             ResetChange::RemoveAdditions => {
                 let restored = host.remove_file(Path::new(restored::CONFIGURATION)).map(drop);
-                let removed =
-                    features::end_timers(self.context).and(restored).and(features::remove_files(host));
+                let files = restored.and(guard::remove(self.context));
+                let removed = features::end_timers(self.context).and(files).and(features::remove_files(host));
                 let failure = hardened::remove(host).and(removed.map_err(Into::into)).err();
                 self.warn_of(OWN, "Failed to remove something that Kubewright added", failure);
             }

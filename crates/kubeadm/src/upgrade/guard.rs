@@ -99,7 +99,7 @@ fn variables(environment: &Environment) -> Variables {
 }
 
 /// Removes the service. The guard can call this itself: its process keeps running until it exits.
-pub(super) fn remove(context: Context<'_>) -> Result<(), HostError> {
+pub(crate) fn remove(context: Context<'_>) -> Result<(), HostError> {
     let host = context.host;
     host.remove_file(&environment_file(context))?;
     given::forget(context)?;

@@ -19,7 +19,7 @@ mod drain_and_replace;
 mod error;
 mod gates;
 mod given;
-mod guard;
+pub(crate) mod guard;
 mod health;
 mod interrupted;
 pub mod kept_copies;

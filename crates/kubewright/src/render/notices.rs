@@ -1,7 +1,5 @@
 //! kubeadm's messages on standard output, which users and scripts read.
 
-use std::path::PathBuf;
-
 use cluster::api::schema::GoDuration;
 use kubeadm::context::event::{NetworkNotice, Notice};
 
