@@ -1,7 +1,7 @@
 # Functions for commands that must not end with status 0.
 
-# exits STATUS COMMAND...: the command ends with this status. Its output is also in the file `printed`.
-exits() { local status=0; "${@:2}" &>printed || status=$?; cat printed; echo "status $status"; [ $status = "$1" ]; }
+# ends_with STATUS COMMAND...: the command ends with this status. Its output is also in the file `printed`.
+ends_with() { local status=0; "${@:2}" &>printed || status=$?; cat printed; echo "status $status"; [ $status = "$1" ]; }
 
 PROXY_DROP_IN=/etc/systemd/system/kubelet.service.d/proxy.conf
 # Nothing listens at this proxy.
