@@ -24,7 +24,7 @@ own_cluster() {
     echo ---
     ssh cp1 cat /var/lib/kubelet/config.yaml
 }
-with_other_service_range() { sed -E 's|(serviceSubnet: "?)[0-9./]+|\110.112.0.0/12|' cluster.yaml; }
+with_other_service_range() { sed -E '/serviceSubnet:/d; s|^( *)podSubnet:.*|&\n\1serviceSubnet: 10.112.0.0/12|' cluster.yaml; }
 # A webhook for Secrets that nobody serves.
 dead_webhook() {
     echo '{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: dead}, webhooks: [{

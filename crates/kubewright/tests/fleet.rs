@@ -482,8 +482,11 @@ fn a_plan_accepts_what_an_import_has_written() {
         let is_told = |line: &str| line.starts_with("note: k0sctl.yaml:") && line.contains(name);
         assert!(said.lines().any(is_told), "{name} in {said}");
     }
-    let said = stage.succeeds("a", "cluster plan c.yaml");
-    assert!(said.contains("create the cluster"), "{said}");
+    // Only the bundle that the file names is still to be created.
+    let output = stage.run("a", "cluster plan c.yaml");
+    let said = text(&output);
+    assert_eq!(output.status.code(), Some(9), "{said}");
+    assert!(said.contains("create the cluster") && said.contains("bundle cannot be installed"), "{said}");
     // A value that no import writes is rejected with help.
     stage.describe("- {name: cp1, role: control-plane, ssh: {address: 10.0.0.1}}\nnetwork: cilium@v1.2.0\n");
     stage.refuses("a", "cluster plan c.yaml", "install other versions as a chart");

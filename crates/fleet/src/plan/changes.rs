@@ -48,6 +48,12 @@ impl Note {
     }
 }
 
+fn unreadable_bundle(message: String, version: &str) -> Note {
+    let help =
+        format!("correct its name, or create it: kubewright bundle create --kubernetes-version {version}");
+    Note::new(None, "bundle", message, help)
+}
+
 /// The steps and notes that result from changed fields.
 #[derive(Debug, Default)]
 pub(super) struct Consequences {
@@ -207,7 +213,8 @@ impl Consequences {
     pub(super) fn of_new_cluster(file: &ClusterFile) -> Self {
         let mut this = Self::default();
         for reason in file.bundle.0.iter().filter_map(|bundle| bundle.contents.as_ref().err()) {
-            this.unreadable_bundle(format!("cannot be installed: {reason}"), &file.kubernetes_version);
+            this.notes
+                .push(unreadable_bundle(format!("cannot be installed: {reason}"), &file.kubernetes_version));
         }
         this
     }
@@ -244,17 +251,13 @@ impl Consequences {
         this
     }
 
-    fn unreadable_bundle(&mut self, message: String, version: &str) {
-        let help = format!(
-            "correct its name, or create it: kubewright bundle create --kubernetes-version {version}"
-        );
-        self.note(None, "bundle", message, &help);
-    }
-
     fn bundle_file(&mut self, bundle: &Bundle, version: &str) {
         match &bundle.contents {
             Err(reason) => {
-                self.unreadable_bundle(format!("is not compared with the nodes: {reason}"), version)
+                // A checkout of the file usually lacks the bundle, which only new nodes and upgrades need.
+                self.notes.push(
+                    unreadable_bundle(format!("is not compared with the nodes: {reason}"), version).advice(),
+                );
             }
             Ok(contents) if contents.version != version => {
                 let message = format!(
