@@ -55,7 +55,7 @@ packages: {repository: "http://alice:$(marker in-file-packages)@127.0.0.1:8080/p
 manifests:
 - {name: listed, from: /root/secret.yaml}
 - {name: by-repository, chart: shop, version: 1.0.0, repository: "http://alice:$(marker chart-repository)@127.0.0.1:8080/repository", valuesFiles: [/root/values.yaml]}
-- {name: by-url, chart: "http://alice:$(marker chart-url)@127.0.0.1:8080/url/shop-1.0.0.tgz", valuesFiles: [/root/values.yaml]}
+- {name: by-url, version: 1.0.0, chart: "http://alice:$(marker chart-url)@127.0.0.1:8080/url/shop-1.0.0.tgz", valuesFiles: [/root/values.yaml]}
 END
 }
 
