@@ -29,6 +29,11 @@ export_login_proxy() {
     export HTTPS_PROXY=http://alice:$(marker login-proxy)@127.0.0.1:3128 NO_PROXY=localhost,127.0.0.0/8,10.0.0.0/8,$NET.0/24,.svc,.cluster.local
 }
 
+# A proxy for this host alone, which forwards nothing.
+serve_proxy() {
+    printf '%s\n' 'Listen 127.0.0.1' 'Port 3128' 'MaxClients 10' 'LogLevel Critical' 'Filter "/dev/null"' 'FilterDefaultDeny Yes' >$SWEEP/proxy.conf
+    systemd-run --quiet tinyproxy -d -c $SWEEP/proxy.conf
+}
 # Serves a chart, which puts a value into a Secret, at /repository and /url. Each wants its own password.
 serve_chart() {
     mkdir -p chart/templates /srv/www/{repository,url}
@@ -82,7 +87,7 @@ search() {
     done
 }
 # search_text PLACE EXCEPTED: searches the input, which must not be empty.
-search_text() { cat >$SWEEP/text; [ -s $SWEEP/text ]; search "$1" "$2" grep -aFlf - $SWEEP/text; }
+search_text() { cat >$SWEEP/text; [ -s $SWEEP/text ]; search "$1" "$2" grep -aFom1 -f - $SWEEP/text; }
 
 # Searches all that a user without root can read on this host, and all that was recorded here.
 sweep_host() {
