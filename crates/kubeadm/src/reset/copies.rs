@@ -35,7 +35,7 @@ pub(super) struct Leaving<'a> {
     pub facts: &'a ResetFacts,
     /// The record of the run to undo. What the host had before that run stays.
     pub undone: Option<&'a Fold>,
-    /// A restore resets the host, and keeps the data that it replaces.
+    /// A restore keeps the data that it replaces, and a reset without the phase `remove-etcd-member` keeps that of the member.
     pub keeps_data: bool,
     /// The data of etcd is older than the recorded run, and stays.
     pub has_earlier_data: bool,
@@ -63,17 +63,22 @@ impl Copies {
         let in_state = |name: &str| context.state_directory.join(name);
         let mut this = Self::default();
         let snapshot_keys = entries(host, &in_state(names::SNAPSHOT_KEYS))?;
-        // A schedule with a key has sealed the keys of encryption beside each snapshot.
-        let has_bare_snapshots = Feature::Snapshots.is_on(context) && snapshot_keys.is_empty();
+        let is_scheduled = Feature::Snapshots.is_on(context);
+        let has_keyless_snapshots = host.try_exists(&in_state(names::KEYLESS_SNAPSHOTS))?
+            || (is_scheduled && snapshot_keys.is_empty());
         this.needs_encryption_keys = match leaving.facts.etcd_data {
             // An earlier reset has decided to keep the keys.
             _ if !host.exists(&certificates.join("ca.crt")) => {
                 Some("the Secrets of this host's former cluster")
             }
             _ if leaving.has_earlier_data => Some("the Secrets in the data that this host had before"),
-            _ if !leaving.is_last_control_plane => None,
-            EtcdData::External => Some("the Secrets in the external etcd"),
-            _ => has_bare_snapshots.then_some("the Secrets in the scheduled snapshots"),
+            _ if leaving.keeps_data => Some("the Secrets in the data that stays on this host"),
+            // The other nodes may be reset next, and a schedule's snapshots stay here.
+            _ if has_keyless_snapshots && (is_scheduled || leaving.is_last_control_plane) => {
+                Some("the Secrets in the snapshots that were saved without --with-pki")
+            }
+            EtcdData::External if leaving.is_last_control_plane => Some("the Secrets in the external etcd"),
+            _ => None,
         };
         for path in entries(host, certificates)? {
             let original = former_copy::original(&path);

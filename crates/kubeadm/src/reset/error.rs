@@ -110,7 +110,7 @@ impl Explain for ResetError {
             )),
             Self::LastControlPlane { .. } | Self::NodesUnknown => Some(
                 "check that this is the right host. Reset the other nodes first, or remove those that are lost \
-                 (kubewright node remove NODE); to delete the cluster anyway, add --allow-quorum-loss"
+                 (kubewright node remove NODE); if the API server is down, or to delete the cluster anyway, add --allow-quorum-loss"
                     .into(),
             ),
             _ => self.inner()?.help(),

@@ -108,10 +108,13 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     }
     let (mut copies, mut kept_keys, mut sender, mut farewell) = (Copies::default(), Vec::new(), None, None);
     if let Some(standing) = standing.filter(|_| cleans && context.does(Difference::DeletesCopies)) {
+        let has_member_data =
+            facts.etcd_data.directory().is_some_and(|it| context.host.exists(&it.join("member")));
         let leaving = Leaving {
             facts: &facts,
             undone: recorded.as_ref().filter(|_| request.only_recorded),
-            keeps_data: request.cleanup_tmp_dir == Some(false),
+            keeps_data: request.cleanup_tmp_dir == Some(false)
+                || (has_member_data && !selection.includes("remove-etcd-member")),
             has_earlier_data: before
                 .as_ref()
                 .is_some_and(|it| it.existing.keys().any(|path| Path::new(path).ends_with(DATA))),

@@ -27,6 +27,8 @@ pub mod names {
     pub const UNSENT: &str = "unsent";
     /// The copies of the keys of scheduled snapshots, in the state directory.
     pub const SNAPSHOT_KEYS: &str = "snapshot-keys";
+    /// An empty file in the state directory. It shows that a snapshot was saved here without the keys that encrypt its Secrets.
+    pub const KEYLESS_SNAPSHOTS: &str = "snapshots-without-keys";
     /// The programs and data of the sandbox, in the state directory.
     pub const SANDBOX: &str = "sandbox";
     /// Where the API server finds the `files` of a cluster file. On the node, it is a link into [`FILE_VERSIONS`].

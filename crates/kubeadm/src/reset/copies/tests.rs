@@ -110,9 +110,18 @@ fn a_host_that_leaves_keeps_no_copy_of_etcd_and_no_key_but_those_of_its_users() 
 
 #[test]
 fn a_restore_keeps_the_data_that_it_has_replaced() {
-    check(&[(FORMER_DATA, true), (ENCRYPTION_KEYS, false)], |_, request| {
+    check(&[(FORMER_DATA, true), (ENCRYPTION_KEYS, true)], |_, request| {
         request.cleanup_tmp_dir = Some(false)
     });
+}
+
+#[test]
+fn the_last_node_keeps_the_key_of_snapshots_that_lack_it() {
+    let files = [(ENCRYPTION_KEYS, true), ("/var/lib/kubewright/snapshots-without-keys", false)];
+    let warnings = check(&files, |machine, _| {
+        machine.file("/etc/kubernetes/manifests/kube-apiserver.yaml", "spec: {}");
+    });
+    assert!(warnings.contains("saved without --with-pki"), "{warnings}");
 }
 
 #[test]

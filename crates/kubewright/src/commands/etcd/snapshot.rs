@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf, absolute};
 
 use host::Code;
 use kubeadm::observed::etcd::access::EtcdPurpose;
+use kubeadm::situation::Feature;
+use kubeadm::situation::names::KEYLESS_SNAPSHOTS;
 use lifecycle::etcd::snapshot::schedule::{self, AfterLoss, ProvenSchedule, Schedule};
 use lifecycle::etcd::snapshot::{
     Encrypted, KeySource, Place, SaveRequest, Saved, Verified, check, decrypt, save, verify,
@@ -49,6 +51,11 @@ pub(super) fn run_save(command: &Command<'_>) -> Result<(), Failure> {
         return Ok(());
     }
     let saved = wait(save(command.context, &request))?.map_err(|e| failure(command, &e))?;
+    if saved.sealed.is_none() && Feature::Encryption.is_on(command.context) {
+        // Otherwise, a reset of the last control-plane node would delete the only keys to this snapshot.
+        let mark = command.context.state_directory.join(KEYLESS_SNAPSHOTS);
+        command.context.host.append_synced(&mark, b"").map_err(|e| Failure::of(&e))?;
+    }
     if saved.key.is_some() {
         render::prepare_for_secret(command.context.called_as);
     }
