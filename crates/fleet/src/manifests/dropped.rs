@@ -120,10 +120,13 @@ impl<'a> Dropped<'a> {
                     format!("keeps {id}, because {other} would be deleted with it"),
                     format!("delete {other} first"),
                 )),
-                ObjectFate::NeededBy(claims) => notes.push(note(
-                    format!("keeps {id}, because the data of {} may need it", listed(claims)),
-                    DELETE_CLAIMS.into(),
-                )),
+                ObjectFate::NeededBy(claims) => notes.push(
+                    note(
+                        format!("keeps {id}, because the data of {} may need it", listed(claims)),
+                        DELETE_CLAIMS.into(),
+                    )
+                    .advice(),
+                ),
                 ObjectFate::Unknown(api) => notes.push(note(
                     format!("keeps {id}, because {api} does not say what it holds"),
                     REPAIR_API.into(),
@@ -170,7 +173,8 @@ impl<'a> Dropped<'a> {
                 }
                 _ => (format!("somebody else has replaced {id}"), "uninstall the release with helm".into()),
             };
-            let is_advice = matches!(fate, ObjectFate::Protected(_));
+            let is_advice = matches!(fate, ObjectFate::Protected(_))
+                || (matches!(fate, ObjectFate::NeededBy(_)) && !self.order.is_absent);
             notes.push(Note { is_advice, ..note(format!("keeps its release, because {reason}"), help) });
         }
         notes

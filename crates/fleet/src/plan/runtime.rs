@@ -35,7 +35,7 @@ impl Consequences {
                 this.steps.push(Step::new(&host.name, Action::InstallRuntime));
             } else {
                 let message = "is not installed: the kubelet uses no containerd that systemd starts".into();
-                this.note(
+                this.advise(
                     Some(host),
                     FIELD,
                     message,
@@ -48,7 +48,7 @@ impl Consequences {
             Some(UpgradeObstacle::Older) => {
                 let help =
                     &format!("containerd is never downgraded; name {} or later", installed.with_fixes());
-                this.note(Some(host), FIELD, format!("stays {installed} (the file has {wanted})"), help);
+                this.advise(Some(host), FIELD, format!("stays {installed} (the file has {wanted})"), help);
             }
             Some(obstacle) => {
                 return Err(format!(

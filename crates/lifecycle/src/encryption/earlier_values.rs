@@ -29,7 +29,7 @@ pub(super) async fn clear_databases(
 pub(super) async fn clear_databases_or_warn(context: Context<'_>, disruption: &Disruption) {
     if let Err(e) = clear_databases(context, disruption).await {
         let reason = Diagnostic::of(&e).one_line();
-        context.tell(Event::warning(format!("{reason}; run later: kubewright etcd defrag --compact")));
+        context.tell(Event::unfinished(format!("{reason}; run later: kubewright etcd defrag --compact")));
     }
 }
 
