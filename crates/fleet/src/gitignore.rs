@@ -9,14 +9,17 @@ use kubeadm::actions::host::replacement::replace;
 const HEADING: &str =
     "# Keys, passwords, kubeconfigs and backups of the cluster. Keep them elsewhere, not in Git.";
 /// The files with secrets that the manual and `cluster example` put beside a cluster file.
-const PATTERNS: [&str; 8] = [
+const PATTERNS: [&str; 11] = [
     "/*.key",
     "/*.env",
     "/*.conf",
     "/backup.credentials",
     "/proxy-password",
     "/registries.yaml",
+    "/join.txt",
+    "/join.yaml",
     "/*.db",
+    "/*.pki",
     "/*.tar.age",
 ];
 
