@@ -147,7 +147,7 @@ mod tests {
         let text = stored("schedule/copy.key");
         let fingerprint = BackupKey::parse(str::from_utf8(&text).unwrap()).unwrap().fingerprint();
         let mut machine = FakeHost::ready();
-        machine.file(&format!("/var/lib/kubewright/{DIRECTORY}/{fingerprint}.key"), &text);
+        machine.file(&format!("/var/lib/kubewright/{SNAPSHOT_KEYS}/{fingerprint}.key"), &text);
         Testbed::new(machine).run(async |context| {
             let key = ScheduleKey::load_all(context).unwrap().remove(0);
             assert_eq!(key.given.as_deref(), Some(Path::new("/root/backup.key")));
