@@ -25,8 +25,14 @@ use crate::situation::{Feature, names};
 use crate::upgrade::kept_copies;
 
 /// What runs leave in the state directory, and nothing needs without the node. Manifests and patches can have passwords.
-const WORKING_FILES: [&str; 5] =
-    [KEPT_BY_PHASES, names::SANDBOX, "fleet/patches", "fleet/copy.key", "fleet/copy.tar.age"];
+const WORKING_FILES: [&str; 6] = [
+    names::KEYLESS_SNAPSHOTS,
+    KEPT_BY_PHASES,
+    names::SANDBOX,
+    "fleet/patches",
+    "fleet/copy.key",
+    "fleet/copy.tar.age",
+];
 /// Texts that show a key in a file that was replaced.
 const SIGNS_OF_KEYS: [&str; 2] = ["PRIVATE KEY-----", "EncryptionConfiguration"];
 
