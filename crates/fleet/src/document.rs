@@ -21,17 +21,25 @@ pub(crate) fn refused(path: &Path, place: String, message: impl Into<String>) ->
     FleetError::File { path: path.into(), faults: vec![fault] }
 }
 
-/// Parses a file with exactly one YAML document. A second document is an error, because it would otherwise be ignored.
-pub(crate) fn read(path: &Path, text: &str) -> Result<Document, FleetError> {
-    let whole = || path.display().to_string();
+/// Parses a file, and returns its YAML documents that are not empty.
+pub(crate) fn read_all(
+    path: &Path,
+    text: &str,
+) -> Result<impl Iterator<Item = Document> + use<>, FleetError> {
     let documents = yaml::parse_documents(text).map_err(|e| {
         let message = e.to_string();
-        let Some(span) = e.span() else { return refused(path, whole(), message) };
+        let Some(span) = e.span() else { return refused(path, path.display().to_string(), message) };
         let begin = format!("{span}: ");
         refused(path, place(path, span), message.strip_prefix(&begin).unwrap_or(&message))
     })?;
-    let mut documents = documents.into_iter().filter(|document| document.root.value != Value::Null);
-    let first = documents.next().ok_or_else(|| refused(path, whole(), "the file is empty"))?;
+    Ok(documents.into_iter().filter(|document| document.root.value != Value::Null))
+}
+
+/// Parses a file with exactly one YAML document. A second document is an error, because it would otherwise be ignored.
+pub(crate) fn read(path: &Path, text: &str) -> Result<Document, FleetError> {
+    let mut documents = read_all(path, text)?;
+    let first =
+        documents.next().ok_or_else(|| refused(path, path.display().to_string(), "the file is empty"))?;
     match documents.next() {
         None => Ok(first),
         Some(second) => {

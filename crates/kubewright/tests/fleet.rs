@@ -472,16 +472,10 @@ fn a_plan_accepts_what_an_import_has_written() {
     let stage = Stage::new();
     stage.host("10.0.0.1", &[]);
     fs::create_dir(stage.path("a")).unwrap();
-    let file = "apiVersion: k0sctl.k0sproject.io/v1beta1\nkind: Cluster\nspec:\n  hosts:\n  - role: controller+worker\n    ssh: {address: 10.0.0.1}\n    \
-                installFlags: [--kubelet-extra-args=--network-plugin=cni]\n  k0s:\n    version: v1.37.0+k0s.0\n    config: {spec: {api: {extraArgs: \
-                {anonymous-auth: false, insecure-port: 0}}, featureGates: [{name: SidecarContainers, enabled: true}], network: {provider: \
-                calico}, workerProfiles: [{name: default, values: {nonsense: 1}}]}}\n";
+    let file = "apiVersion: k0sctl.k0sproject.io/v1beta1\nkind: Cluster\nspec:\n  hosts:\n  - role: controller+worker\n    ssh: {address: 10.0.0.1}\n";
     fs::write(stage.path("a/k0sctl.yaml"), file).unwrap();
     let said = stage.succeeds("a", "cluster init --from-k0sctl k0sctl.yaml c.yaml");
-    for name in ["network-plugin", "anonymous-auth", "insecure-port", "SidecarContainers", "nonsense"] {
-        let is_told = |line: &str| line.starts_with("note: k0sctl.yaml:") && line.contains(name);
-        assert!(said.lines().any(is_told), "{name} in {said}");
-    }
+    assert!(said.contains("only the hosts are imported"), "{said}");
     // Only the bundle that the file names is still to be created.
     let output = stage.run("a", "cluster plan c.yaml");
     let said = text(&output);

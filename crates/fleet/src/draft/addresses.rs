@@ -34,7 +34,7 @@ impl Login {
 
 /// Describes a cluster of new hosts.
 pub fn from_addresses(control_planes: &[String], workers: &[String], login: &Login) -> Draft {
-    let mut draft = Draft::new("a list of addresses".into());
+    let mut draft = Draft::with_defaults("a list of addresses".into());
     for (role, all) in [(Role::ControlPlane, control_planes), (Role::Worker, workers)] {
         for address in all {
             let ssh = login.at(address);
@@ -42,7 +42,6 @@ pub fn from_addresses(control_planes: &[String], workers: &[String], login: &Log
             draft.hosts.push(HostSpec { ssh, ..host(name, role) });
         }
     }
-    draft.network = Some("flannel".into());
     draft
 }
 

@@ -54,8 +54,8 @@ pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
     (lines.iter().flat_map(|line| ["\n", line, "\n"]).collect(), notes)
 }
 
-/// The field `encryption`. JSON keeps the texts of a host or another tool from becoming fields or lines of their own.
-pub(super) fn encryption_line((provider, resources): &(ProviderChoice, Vec<String>)) -> String {
+/// The field `encryption`. JSON keeps the texts of a host from becoming fields or lines of their own.
+fn encryption_line((provider, resources): &(ProviderChoice, Vec<String>)) -> String {
     match provider {
         ProviderChoice::Static(cipher) => {
             format!("encryption: {{provider: {}, resources: {}}}", cipher.name(), json!(resources))

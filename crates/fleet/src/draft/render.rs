@@ -1,12 +1,10 @@
 //! Writes a draft as a cluster file, with comments for a first-time user.
 
-use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
 use kubeadm::network::Source;
 use serde_json::{Map, Value, json};
 use upstream::containerd::LONG_TERM;
 
-use super::features::encryption_line;
-use super::{Companion, Draft};
+use super::Draft;
 use crate::file::{API_VERSION, Endpoint, HostSpec, KIND, PROXY, Role, Ssh, State};
 
 impl Draft {
@@ -72,25 +70,10 @@ impl Draft {
                 format!("network: {}", scalar(network)),
             );
         }
-        if !self.manifests.is_empty() {
-            let entries: String = self.manifests.iter().map(manifest_item).collect();
-            section(
-                "Add-ons, in the order in which they are applied. Charts need helm on this machine.",
-                format!("manifests:{entries}"),
-            );
-        }
-        if let Some(encryption) = &self.encryption {
-            section("These resources are encrypted in etcd, with a new key.", encryption_line(encryption));
-        } else if !self.exists && !json!(self.kubeadm).to_string().contains(ENCRYPTION_ARGUMENT) {
+        if !self.exists {
             section(
                 "Secrets are encrypted in etcd, with a key on the control-plane nodes.",
                 "encryption: true".into(),
-            );
-        }
-        for Companion { name, field: (field, value), source: (setting, _), .. } in &self.companions {
-            section(
-                &format!("The file {name} lies beside this one, and comes from {setting}."),
-                format!("{field}: {value}"),
             );
         }
         let hosts: String = self.hosts.iter().map(|host| format!("\n{}", item(host))).collect();
@@ -126,15 +109,6 @@ pub fn item(host: &HostSpec) -> String {
     ];
     let lines = fields.into_iter().filter_map(|(name, value)| Some(format!("{name}: {}", flow(&value?))));
     format!("- {}", lines.collect::<Vec<_>>().join("\n  "))
-}
-
-/// Formats an entry as an item of the `manifests` list, on lines of its own, with its name first and its values last.
-fn manifest_item(entry: &Value) -> String {
-    let mut fields: Vec<_> = entry.as_object().into_iter().flatten().collect();
-    fields.sort_by_key(|(name, _)| (*name != "name", *name == "values"));
-    let text: String =
-        fields.into_iter().map(|(name, value)| yaml::to_string(&json!({ name: value }))).collect();
-    format!("\n- {}", text.strip_suffix('\n').unwrap_or(&text).replace('\n', "\n  "))
 }
 
 fn ssh(ssh: &Ssh) -> Option<Value> {

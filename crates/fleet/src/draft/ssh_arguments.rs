@@ -112,6 +112,11 @@ pub(super) fn set(name: &str, value: &str, ssh: &mut Ssh) {
     field.get_or_insert_with(|| value.to_owned());
 }
 
+/// Parses a port, or says that the text is none.
+pub(super) fn port(text: &str) -> Result<u16, String> {
+    text.parse().map_err(|_| format!("{text} is no port"))
+}
+
 /// Formats a jump host: `[user@]host[:port]`.
 pub(super) fn jump(user: Option<&str>, address: &str, port: Option<&str>) -> String {
     let user = user.map(|user| format!("{user}@")).unwrap_or_default();
@@ -126,12 +131,11 @@ pub(super) fn jump(user: Option<&str>, address: &str, port: Option<&str>) -> Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::draft::words::words;
 
     #[track_caller]
     fn check(line: &str, expected: &str, lost: &[&str]) {
         let mut ssh = Ssh::default();
-        assert_eq!(add(&words(line).unwrap(), &mut ssh), lost, "{line}");
+        assert_eq!(add(&shlex::split(line).unwrap(), &mut ssh), lost, "{line}");
         assert_eq!(serde_json::to_string(&ssh).unwrap(), expected, "{line}");
     }
 

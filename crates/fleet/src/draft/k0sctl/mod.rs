@@ -1,35 +1,25 @@
-//! Drafts a cluster file from a k0sctl file.
+//! Drafts a cluster file from the hosts of a k0sctl file.
 //!
-//! Based on the README of k0sctl, the configuration reference of k0s, and the parsers of both.
+//! Follows k0sctl's type `Host`, and the connection types of the library `rig`.
 
-mod charts;
 mod environment;
-mod flags;
-mod hosts;
-mod settings;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
-use yaml::{Entry, Node, Value};
+use serde_json::Value as Json;
+use yaml::{Node, Value};
 
-use super::Draft;
-use super::foreign::{self, Foreign};
-use super::notes;
+use super::addresses::short_name;
+use super::{Draft, RUNS_HERE, host, scalar_text, ssh_arguments};
 use crate::FleetError;
-use crate::document::{self, refused};
+use crate::document::{self, place, refused};
+use crate::file::{HostSpec, Role, Ssh, State};
 
-use hosts::Summary;
-
-/// The kinds of documents, each as the prefix of `apiVersion` and the `kind`. Both are case-insensitive.
-const HOSTS: (&str, &str) = ("k0sctl.k0sproject.io/", "Cluster");
-const SETTINGS: (&str, &str) = ("k0s.k0sproject.io/", "ClusterConfig");
-/// The values that need no note, because they are the defaults of k0s or only concern k0s itself.
-const DEFAULTS: &str = include_str!("defaults.tsv");
-/// The top-level fields of a k0s configuration, which are those of every Kubernetes object.
-const TOP: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
-/// Where k0s keeps certificates and keys.
-const CERTIFICATES: &str = "/var/lib/k0s/pki";
+/// The beginning of the file's `apiVersion`.
+const API_GROUP: &str = "k0sctl.k0sproject.io/";
+/// The keys of k0sctl's SSH connection types, each with its default user.
+const CONNECTIONS: [(&str, Option<&str>); 2] = [("ssh", Some("root")), ("openSSH", None)];
+const ROLES: [&str; 4] = ["controller", "worker", "controller+worker", "single"];
 
 /// Describes the hosts of a k0sctl file as a new cluster. `variable` looks up environment variables.
 pub fn from_k0sctl(
@@ -38,152 +28,177 @@ pub fn from_k0sctl(
     variable: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Draft, FleetError> {
     let filled = environment::fill(text, variable);
-    let (root, others) = root(path, &filled.text)?;
-    let file = Foreign::new(path, &root, DEFAULTS);
-    let mut draft = Draft::new(format!("the k0sctl file {}", path.display()));
-    for name in ["apiVersion", "kind"] {
-        file.take(&root, name);
-    }
+    let root = cluster_document(path, &filled.text)?;
     let hosts = match root.at("spec.hosts").map(|hosts| &hosts.value) {
-        Some(Value::Sequence(hosts)) if !hosts.is_empty() => hosts,
-        _ => return Err(refused(path, file.place(root.span), "the file has no hosts under spec.hosts")),
+        Some(Value::Sequence(hosts)) => hosts,
+        _ => return Err(refused(path, place(path, root.span), "the file has no hosts under spec.hosts")),
     };
-    let mut summary = Summary::default();
-    hosts.iter().for_each(|host| hosts::add(&file, host, &mut draft, &mut summary));
-    if !summary.faults.is_empty() {
-        return Err(FleetError::File { path: path.into(), faults: summary.faults });
+    let mut draft = Draft::of_other_tool(format!("the k0sctl file {}", path.display()));
+    for node in hosts {
+        let (place, known) = (place(path, node.span), draft.hosts.len());
+        add_host(&node.to_json(), &place, &mut draft)
+            .map_err(|message| refused(path, place.clone(), message))?;
+        let written: String = draft.hosts.iter().skip(known).map(super::item).collect();
+        for name in filled.unset.iter().filter(|name| written.contains(*name)) {
+            draft.note(
+                Some(place.clone()),
+                format!("{name} is not set here: write its value into the new file"),
+            );
+        }
     }
     if draft.control_planes().next().is_none() {
-        let place = root.at("spec.hosts").map_or(root.span, |hosts| hosts.span);
-        return Err(refused(path, file.place(place), "no host has the role controller"));
+        return Err(refused(path, place(path, root.span), "no host has the role controller"));
     }
-    if let Some(version) = root.at("spec.k0s").and_then(|k0s| file.take(k0s, "version")) {
-        let text = foreign::written(&filled.text, version);
-        draft.take_version(&text, Some(file.place(version.span)));
-    }
-    settings::convert(&file, root.at("spec.k0s.config.spec"), &summary, &mut draft);
-    note_misplaced(&file, root.at("spec.k0s.config"), &mut draft);
-    let place = |word: &str| {
-        let flags = hosts.iter().filter_map(|host| host.get("installFlags"));
-        root.at("spec.k0s").into_iter().chain(flags).find_map(|part| file.place_of(part, word))
-    };
-    draft.use_own_certificates(CERTIFICATES, &place);
-    draft.leave_out_refused(&place);
-    charts::convert(&file, root.at("spec.k0s.config.spec.extensions.helm"), &mut draft);
-    note_unset(&file, &root, false, &filled.unset, &mut draft);
-    draft.notes.extend(file.rest());
-    if let Some(first) = others.first() {
-        let message =
-            "k0sctl also applies objects that follow in the file: kubectl apply, once the cluster runs";
-        draft.note(Some(file.place(first.span)), message);
-    }
-    notes::condense(&mut draft.notes);
     Ok(draft)
 }
 
-/// Returns the `Cluster` document with all `ClusterConfig` documents merged into it, and the remaining documents.
-fn root(path: &Path, text: &str) -> Result<(Node, Vec<Node>), FleetError> {
-    let documents = match document::read(path, text) {
-        Ok(document) => vec![document.root],
-        // Unlike a cluster file, a k0sctl file may have several documents.
-        Err(error) => match yaml::parse_documents(text) {
-            Ok(all) if all.iter().any(|document| document.root.value != Value::Null) => all
-                .into_iter()
-                .map(|document| document.root)
-                .filter(|root| root.value != Value::Null)
-                .collect(),
-            _ => return Err(error),
-        },
+/// Returns the document with the hosts. The file may also have settings of k0s, and objects.
+fn cluster_document(path: &Path, text: &str) -> Result<Node, FleetError> {
+    let is_of_k0sctl = |root: &Node| {
+        root.get("apiVersion")
+            .and_then(Node::as_str)
+            .is_some_and(|it| it.to_lowercase().starts_with(API_GROUP))
     };
-    let (mut clusters, mut settings, mut others) = (Vec::new(), Vec::new(), Vec::new());
-    for root in documents {
-        match () {
-            () if is(&root, HOSTS) => clusters.push(root),
-            () if is(&root, SETTINGS) => settings.push(root),
-            () => others.push(root),
+    let mut clusters = document::read_all(path, text)?.map(|it| it.root).filter(is_of_k0sctl);
+    match (clusters.next(), clusters.next()) {
+        (Some(root), None) => Ok(root),
+        (_, Some(second)) => {
+            Err(refused(path, place(path, second.span), "a second cluster begins here; make a file for each"))
+        }
+        (None, None) => {
+            let message =
+                format!("it is no file of k0sctl, which begins with apiVersion: {API_GROUP}v1beta1");
+            Err(refused(path, path.display().to_string(), message))
         }
     }
-    let mut clusters = clusters.into_iter();
-    let Some(mut root) = clusters.next() else {
-        let message = format!(
-            "it is no file of k0sctl, which begins with apiVersion: {}v1beta1 and kind: {}",
-            HOSTS.0, HOSTS.1
-        );
-        let place = others.first().or(settings.first()).map(|other| document::place(path, other.span));
-        return Err(refused(path, place.unwrap_or_default(), message));
+}
+
+/// Adds a host to the draft, or returns why k0sctl would reject it.
+fn add_host(node: &Json, place: &str, draft: &mut Draft) -> Result<(), String> {
+    let role_name = node["role"].as_str().unwrap_or_default();
+    let role = match role_name {
+        "worker" => Role::Worker,
+        _ if ROLES.contains(&role_name) => Role::ControlPlane,
+        _ => return Err(format!("this host has the role {role_name:?}; roles are {}", ROLES.join(", "))),
     };
-    if let Some(second) = clusters.next() {
-        return Err(refused(
-            path,
-            document::place(path, second.span),
-            "a second cluster begins here; make a file for each",
-        ));
-    }
-    for document in settings {
-        merge(&mut root, below(&["spec", "k0s", "config"], document));
-    }
-    Ok((root, others))
-}
-
-fn is(root: &Node, (group, kind): (&str, &str)) -> bool {
-    let text = |name: &str| root.get(name).and_then(Node::as_str).unwrap_or_default().to_lowercase();
-    text("apiVersion").starts_with(group) && text("kind") == kind.to_lowercase()
-}
-
-/// Nests a value under this path of keys.
-fn below(names: &[&str], node: Node) -> Node {
-    names.iter().rev().fold(node, |value, name| {
-        let span = value.span;
-        let field = Entry { key: (*name).to_owned(), key_span: span, value };
-        Node { value: Value::Mapping(vec![field]), span }
-    })
-}
-
-/// Merges `other` into `node`. Existing values win.
-fn merge(node: &mut Node, other: Node) {
-    match (&mut node.value, other.value) {
-        (Value::Null, value) => *node = Node { value, span: other.span },
-        (Value::Mapping(fields), Value::Mapping(others)) => {
-            for other in others {
-                match fields.iter_mut().find(|field| field.key == other.key) {
-                    Some(field) => merge(&mut field.value, other.value),
-                    None => fields.push(other),
-                }
-            }
+    let ssh = match CONNECTIONS.iter().find(|(name, _)| node[name].is_object()) {
+        Some((name, user)) => ssh(&node[name], *user, place, draft)?,
+        None if node["localhost"] == true || node["localhost"]["enabled"] == true => {
+            draft.note(Some(place.into()), RUNS_HERE);
+            Ssh { address: Some("localhost".into()), ..Ssh::default() }
         }
-        _ => {}
+        None => {
+            draft.note(Some(place.into()), "this host is not reached over SSH, and is left out");
+            return Ok(());
+        }
+    };
+    let own_name = scalar_text(&node["hostname"]);
+    let wanted = own_name.as_deref().or_else(|| ssh.address.as_deref().and_then(short_name));
+    let name = draft.name(wanted.filter(|name| *name != "localhost"), role, Some(place.into()));
+    let private_address = scalar_text(&node["privateAddress"]);
+    let internal_address = private_address.as_deref().and_then(|address| address.parse().ok());
+    if let (None, Some(given)) =
+        (internal_address, private_address.or(scalar_text(&node["privateInterface"])))
+    {
+        let message = format!("{given} is no IP address: give {name} its internalAddress in the new file");
+        draft.note(Some(place.into()), message);
     }
+    // A controller without taints also runs ordinary Pods.
+    let is_untainted = role == Role::ControlPlane && (node["noTaints"] == true || role_name == "single");
+    let state = if node["reset"] == true { State::Absent } else { State::Present };
+    let taints = is_untainted.then(Vec::new);
+    draft.hosts.push(HostSpec { ssh, internal_address, state, taints, ..host(name, role) });
+    Ok(())
 }
 
-/// Adds notes for settings that are outside `spec`, where k0s does not look for them.
-fn note_misplaced<'a>(file: &Foreign<'a>, config: Option<&'a Node>, draft: &mut Draft) {
-    let Some(config) = config else { return };
-    let Value::Mapping(fields) = &config.value else { return };
-    for field in fields.iter().filter(|field| !TOP.contains(&field.key.as_str())) {
-        file.take(config, &field.key);
-        let message = format!("{0} counts only in spec.k0s.config.spec.{0}, so it is left out", field.key);
-        draft.note(Some(file.place(field.key_span)), message);
+fn ssh(node: &Json, usual_user: Option<&str>, place: &str, draft: &mut Draft) -> Result<Ssh, String> {
+    let mut ssh = Ssh {
+        address: Some(scalar_text(&node["address"]).ok_or("this host has no address")?),
+        user: scalar_text(&node["user"]).or(usual_user.map(str::to_owned)),
+        port: scalar_text(&node["port"]).map(|port| ssh_arguments::port(&port)).transpose()?,
+        key: scalar_text(&node["keyPath"]),
+        ..Ssh::default()
+    };
+    let [address, user, port, key] =
+        ["address", "user", "port", "keyPath"].map(|name| scalar_text(&node["bastion"][name]));
+    ssh.jump = address
+        .map(|address| ssh_arguments::jump(user.as_deref().or(Some("root")), &address, port.as_deref()));
+    if let Some(key) = key.filter(|key| Some(key) != ssh.key.as_ref()) {
+        draft.note(Some(place.into()), format!("name the key of the jump host, {key}, in ~/.ssh/config"));
     }
-}
-
-/// Adds notes for the taken values that contain an unset variable.
-fn note_unset(file: &Foreign<'_>, node: &Node, is_taken: bool, unset: &BTreeSet<String>, draft: &mut Draft) {
-    let is_taken = is_taken || file.is_taken(node);
-    match &node.value {
-        Value::String(text) if is_taken && unset.iter().any(|missing| text.contains(missing)) => {
-            // The note does not quote the text, which may contain a password.
-            let message = "k0sctl puts variables into this text that are not set here: write their values into the new file";
-            draft.note(Some(file.place(node.span)), message);
-        }
-        Value::Mapping(fields) => {
-            fields.iter().for_each(|field| note_unset(file, &field.value, is_taken, unset, draft));
-        }
-        Value::Sequence(items) => {
-            items.iter().for_each(|item| note_unset(file, item, is_taken, unset, draft))
-        }
-        _ => {}
+    for (name, value) in node["options"].as_object().into_iter().flatten() {
+        // `ssh` spells booleans `yes` and `no`.
+        let answer = value.as_bool().map(|is_on| if is_on { "yes" } else { "no" }.into());
+        ssh_arguments::set(name, &answer.or(scalar_text(value)).unwrap_or_default(), &mut ssh);
     }
+    ssh.port = ssh.port.filter(|port| *port != 22);
+    Ok(ssh)
 }
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    use host::Explain;
+
+    use super::*;
+    use crate::draft::tests::{check_notes, read_back};
+
+    fn import(spec: &str) -> Result<Draft, FleetError> {
+        let text = format!("apiVersion: k0sctl.k0sproject.io/v1beta1\nkind: Cluster\nspec:\n{spec}");
+        let variable = |name: &str| match name {
+            "ADDRESS" => Some("10.0.0.9".to_owned()),
+            "PASSWORD" => Some("hunter2".to_owned()),
+            _ => None,
+        };
+        from_k0sctl(Path::new("k.yaml"), &text, &variable)
+    }
+
+    #[test]
+    fn hosts_are_imported_and_settings_are_not() {
+        let spec = "  hosts:
+  - {role: single, ssh: {address: $ADDRESS, port: '22', keyPath: ~/.ssh/id}, privateAddress: 10.9.0.1}
+  - role: worker
+    hostname: Node-2
+    openSSH: {address: node2, user: $LOGIN, bastion: {address: gate, port: 2222}, options: {StrictHostKeyChecking: true}}
+  - {role: worker, winRM: {address: 10.0.0.3, password: $PASSWORD}}
+  - {role: worker, ssh: {address: old.example.org}, reset: true, privateInterface: eth1}
+  k0s: {config: {spec: {network: {provider: calico}, extensions: {helm: {charts: [{values: 'a: $PASSWORD'}]}}}}}
+---
+{apiVersion: k0s.k0sproject.io/v1beta1, kind: ClusterConfig}
+";
+        let draft = import(spec).unwrap();
+        let file = read_back(&draft);
+        let [cp1, node2, old] = file.hosts.as_slice() else { panic!("{:?}", file.hosts) };
+        let ssh = |host: &HostSpec| serde_json::to_string(&host.ssh).unwrap();
+        assert_eq!(ssh(cp1), r#"{"address":"10.0.0.9","user":"root","key":"~/.ssh/id"}"#);
+        assert_eq!((cp1.internal_address, &cp1.taints), ("10.9.0.1".parse().ok(), &Some(Vec::new())));
+        assert_eq!((node2.name.as_str(), node2.ssh.jump.as_deref()), ("node-2", Some("root@gate:2222")));
+        assert_eq!(node2.ssh.options["StrictHostKeyChecking"], "yes");
+        assert_eq!((old.name.as_str(), old.state), ("old", State::Absent));
+        assert_eq!(file.network_name(), Some("flannel"));
+        assert!(!draft.to_yaml("k.bundle").contains("hunter2"));
+        check_notes(
+            &draft,
+            &[
+                ": only the hosts are imported",
+                "k.yaml:6:5: $LOGIN is not set here",
+                "k.yaml:9:5: this host is not reached over SSH",
+                "k.yaml:10:5: eth1 is no IP address",
+            ],
+        );
+    }
+
+    #[test]
+    fn what_k0sctl_rejects_is_refused() {
+        for (spec, expected) in [
+            ("  k0s: {}\n", "no hosts under spec.hosts"),
+            ("  hosts: [{role: worker, ssh: {address: a}}]\n", "no host has the role controller"),
+            ("  hosts: [{role: master, ssh: {address: a}}]\n", "roles are controller, worker"),
+            ("  hosts: [{role: single, ssh: {user: a}}]\n", "has no address"),
+            ("  hosts: [{role: single, ssh: {address: a, port: $PORT}}]\n", "$PORT is no port"),
+            ("  hosts: []\n---\napiVersion: k0sctl.k0sproject.io/v1beta1\n", "a second cluster"),
+        ] {
+            let faults = import(spec).unwrap_err().faults();
+            assert!(faults[0].message.contains(expected), "{faults:?}");
+        }
+    }
+}

@@ -48,8 +48,8 @@ const INIT: Command = Command::run(
             Flag::list("worker", &[], "Addresses of new worker nodes: [USER@]HOST."),
             Flag::text("from-host", "", "Control-plane node of a running cluster, asked over SSH: [USER@]HOST."),
             Flag::text("from-kubeconfig", "", "Kubeconfig file of a running cluster."),
-            Flag::text("from-k0sctl", "", "File of k0sctl."),
-            Flag::text("from-kubespray", "", "Inventory of Kubespray, with group_vars and host_vars beside it."),
+            Flag::text("from-k0sctl", "", "File of k0sctl, for its hosts."),
+            Flag::text("from-kubespray", "", "Inventory of Kubespray, or the output of 'ansible-inventory --list', for its hosts."),
             Flag::text("user", "", "User for SSH on all hosts. Default: as 'ssh' chooses."),
             Flag::text("key", "", "File with the private key for SSH on all hosts. Default: as 'ssh' chooses."),
             Flag::list("ssh-option", &[], "Other options of ssh_config(5) for all hosts, such as Port=2222."),
@@ -61,8 +61,8 @@ const INIT: Command = Command::run(
 .long(
     r#"Writes the file for 'cluster plan' and 'cluster apply', with comments. Default: cluster.yaml. An existing file is never replaced.
 
-A running cluster is only read, and 'cluster plan' then finds nothing to do. Of other tools' files, everything without an equivalent
-is listed with its line. With -o json, nothing is written: the text of the file is in the field 'file'."#,
+A running cluster is only read, and 'cluster plan' then finds nothing to do. Of other tools' files, only the hosts are
+read, and all other settings are the defaults. With -o json, nothing is written: the text of the file is in the field 'file'."#,
 )
 .example(
     r#"  {program} cluster init --control-plane 10.0.0.11 --worker 10.0.0.21,10.0.0.22

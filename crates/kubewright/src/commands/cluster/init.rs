@@ -6,7 +6,7 @@ use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::kube::{Client, Connection as Access};
 use fleet::connection::Connection;
 use fleet::document;
-use fleet::draft::{self, Companion, Draft, Login, Objects};
+use fleet::draft::{self, Draft, Login, Objects};
 use fleet::file::HostSpec;
 use fleet::gitignore::ignore_secrets;
 use host::diagnostic::Fault;
@@ -31,9 +31,6 @@ const FILE: &str = "cluster.yaml";
 struct Described {
     file: String,
     notes: Vec<Note>,
-    /// No host can make this machine write a file.
-    #[serde(skip)]
-    companions: Vec<Companion>,
 }
 
 #[derive(Deserialize)]
@@ -52,7 +49,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         let help = "choose another name: kubewright cluster init [...] FILE";
         return Err(Failure::refused(Code("cluster.exists"), message, help));
     }
-    let Described { file, notes, companions } = describe(command)?;
+    let Described { file, notes } = describe(command)?;
     let note = |note: &Note| {
         let place = note.place.as_deref().map_or(Document::Null, Document::text);
         Document::Object(vec![("place", place), ("message", Document::text(note.message.as_str()))])
@@ -67,22 +64,15 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     ignore_secrets(host, &path).map_err(|e| Failure::of(&e))?;
     // A bare file name has no parent directory, which is needed for the temporary file.
     let place = Path::new(".").join(&path);
-    for Companion { name, content, .. } in &companions {
-        let beside = place.with_file_name(name);
-        host.write_file(&FileSpec::new(&beside, 0o600, content.expose().as_bytes()))
-            .map_err(|e| Failure::of(&e))?;
-    }
     // Only the owner may read the file, because etcd and control-plane settings can contain passwords.
     host.write_file(&FileSpec::new(&place, 0o600, file.as_bytes())).map_err(|e| Failure::of(&e))?;
     for Note { place, message } in &notes {
         let place = place.as_ref().map(|place| format!("{place}: ")).unwrap_or_default();
         render::print(&format!("note: {place}{message}\n"));
     }
-    let beside: String =
-        companions.iter().map(|it| format!(", {}", path.with_file_name(it.name).display())).collect();
     let gap = if notes.is_empty() { "" } else { "\n" };
     render::print(&format!(
-        "{gap}Wrote {}{beside}. The .gitignore beside it keeps keys and passwords out of Git.\nLook through the file, and then see what would be done:\n\n  kubewright cluster plan {}\n",
+        "{gap}Wrote {}. The .gitignore beside it keeps keys and passwords out of Git.\nLook through the file, and then see what would be done:\n\n  kubewright cluster plan {}\n",
         path.display(),
         ShellWord::of(&path)
     ));
@@ -92,18 +82,6 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
 /// Whether the file is printed instead of written.
 fn prints(command: &Command<'_>) -> bool {
     command.invocation.flags.string(names::OUTPUT) != "text"
-}
-
-/// Why a file cannot be written beside the cluster file. A file with other content is never replaced.
-fn obstacle(command: &Command<'_>, companion: &Companion) -> Option<String> {
-    let (cluster_file, content) = (target(command), companion.content.expose().as_bytes());
-    let path = cluster_file.with_file_name(companion.name);
-    match command.context.host.read_small_text(&path) {
-        _ if prints(command) => Some("--output writes no files".into()),
-        Ok(existing) if path != cluster_file && existing.as_ref().is_none_or(|it| it == content) => None,
-        Ok(_) => Some(format!("the name {} is taken", path.display())),
-        Err(e) => Some(host::Diagnostic::of(&e).one_line()),
-    }
 }
 
 /// Returns the path of the file to write.
@@ -123,11 +101,9 @@ const SOURCES: [(Name<str>, Source); 4] = [
         Ok(finish_other(command, draft))
     }),
     (names::FROM_KUBESPRAY, |command, path, _| {
-        let (host, path) = (command.context.host, Path::new(path));
-        if host.info(path).map_err(|e| Failure::of(&e))?.is_none() {
-            return Err(missing(path));
-        }
-        Ok(finish_other(command, draft::from_kubespray(host, path).map_err(|e| Failure::of(&e))?))
+        let text = if Path::new(path).is_dir() { None } else { Some(read(command, path)?) };
+        let draft = draft::from_kubespray(Path::new(path), text.as_deref()).map_err(|e| Failure::of(&e))?;
+        Ok(finish_other(command, draft))
     }),
 ];
 
@@ -167,11 +143,9 @@ fn describe(command: &Command<'_>) -> Result<Described, Failure> {
 fn read(command: &Command<'_>, path: &str) -> Result<String, Failure> {
     let path = Path::new(path);
     let content = command.context.host.read_text(path).map_err(|e| Failure::of(&e))?;
-    document::text(path, content.ok_or_else(|| missing(path))?).map_err(|e| Failure::of(&e))
-}
-
-fn missing(path: &Path) -> Failure {
-    Failure::invalid(Code("cluster.usage"), format!("{} does not exist", path.display()), None)
+    let missing =
+        || Failure::invalid(Code("cluster.usage"), format!("{} does not exist", path.display()), None);
+    document::text(path, content.ok_or_else(missing)?).map_err(|e| Failure::of(&e))
 }
 
 fn from_kubeconfig(command: &Command<'_>, path: &str, login: &Login) -> Result<Described, Failure> {
@@ -187,12 +161,12 @@ fn from_kubeconfig(command: &Command<'_>, path: &str, login: &Login) -> Result<D
 fn finish(draft: Draft) -> Described {
     let file = draft.to_yaml(&file_name(&draft.kubernetes_version));
     let notes = draft.notes.into_iter().map(|Fault { place, message, .. }| Note { place, message });
-    Described { file, notes: notes.collect(), companions: draft.companions }
+    Described { file, notes: notes.collect() }
 }
 
 /// Like `finish`, for a draft from another tool's file. Adds notes for everything that `cluster plan` would reject.
 fn finish_other(command: &Command<'_>, mut draft: Draft) -> Described {
-    draft.leave_out_companions(|companion| obstacle(command, companion));
+    draft.kubernetes_version = version_at_hand(command.context.host, "");
     let mut described = finish(draft);
     let path = target(command);
     let checked = parse(command, &path, &described.file)
@@ -227,10 +201,6 @@ fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Desc
     });
     let (fields, left) = draft::of_features(&connection.query(&FindFeatures).map_err(|e| Failure::of(&e))?);
     let left = left.into_iter().map(|message| Note { place: None, message });
-    let Described { file, notes, companions } = finish(draft);
-    Ok(Described {
-        file: file + &fields,
-        notes: notes.into_iter().chain(said).chain(left).collect(),
-        companions,
-    })
+    let Described { file, notes } = finish(draft);
+    Ok(Described { file: file + &fields, notes: notes.into_iter().chain(said).chain(left).collect() })
 }
