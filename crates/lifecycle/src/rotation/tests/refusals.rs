@@ -9,8 +9,8 @@ use crate::rotation::worker::is_vouched_for;
 fn refusal(change: impl FnOnce(&mut FakeHost)) -> String {
     let mut machine = machine();
     change(&mut machine);
-    let outcome =
-        keys_for(&machine, &Root::ALL).and_then(|keys| changes(&machine, Path::new(PKI), &keys, Phase::Sign));
+    let outcome = keys_for(&machine, &Root::ALL)
+        .and_then(|keys| changes(&machine, Path::new(PKI), &keys, Phase::Sign, false));
     outcome.err().map(|e| format!("{}: {e}", e.code().0)).unwrap_or_default()
 }
 
