@@ -16,8 +16,6 @@ use serde_json::json;
 use crate::FleetError;
 use crate::connection::Connection;
 
-/// A file with one of these extensions is meant as a patch.
-
 /// A directory with patches for kubeadm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "PathBuf")]
