@@ -124,12 +124,6 @@ impl ClusterFile {
         Ok(())
     }
 
-    /// Returns the unknown fields and wrongly typed values in the documents, each with its position.
-    pub(crate) fn misshapen(&self, path: &Path, root: &Node, release: &'static Release) -> Vec<Fault> {
-        let read = InitDraft::load(&self.documents(path, root), policy(release), &mut Vec::new());
-        read.err().map(|e| e.faults()).unwrap_or_default()
-    }
-
     /// Fails if no cluster can be created with these settings.
     pub fn check_new_cluster(&self, path: &Path) -> Result<(), FleetError> {
         let hosts = self.hosts.iter().filter(|host| host.state == State::Present);

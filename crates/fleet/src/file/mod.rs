@@ -47,7 +47,6 @@ use http_proxy::HttpProxyFields;
 use network::Network;
 use packages::Packages;
 
-pub(crate) use audit::POLICY_ARGUMENT;
 pub use backup::Backup;
 pub use bundle::{Bundle, Bundles};
 pub use drain::{DrainSettings, WaitCommand};
@@ -57,7 +56,6 @@ pub(crate) use endpoint::PROXY;
 pub use endpoint::{Endpoint, SharedAddress};
 pub(crate) use features::add_argument;
 pub use host_spec::{Argument, Effect, HostSpec, Role, Ssh, State, Taint};
-pub(crate) use labels::fault as label_fault;
 pub use manifests::{Chart, MANIFESTS_SIZE_LIMIT, ManifestEntry, Manifests};
 pub(crate) use manifests::{ChartSource, DownloadedChart, RemoteChart};
 pub(crate) use node::TAINTS;
