@@ -43,7 +43,6 @@ pub(crate) fn are_from_cluster_file(host: &dyn Observe, phase: Option<&str>) -> 
 pub(crate) fn directory(context: Context<'_>) -> Result<Option<String>, HostError> {
     let host = context.host;
     let is_used = context.does(Difference::KeepsPatches)
-        && host.exists(&path())
         && !patches_in(host, &path())?.is_empty()
         && !are_from_cluster_file(host, None)?;
     Ok(is_used.then(|| host::portable::path_text(&path())))

@@ -30,7 +30,7 @@ fn a_batch_joins_before_the_next_is_created() {
     let events = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let reports: Vec<Value> = events.filter(|event| event["event"] == "report").collect();
     assert_eq!(reports.len(), 1, "{lines}");
-    assert_eq!(reports[0]["report"]["done"].as_array().unwrap().len(), 5, "{lines}");
+    assert_eq!(reports[0]["report"]["done"].as_array().unwrap().len(), 6, "{lines}");
     // The existing workers take no room in a batch.
     stage.succeeds("a", &format!("cluster scale --workers 7 --yes {IN_PAIRS}"));
     assert_eq!(course(&stage.told()), "w5,w6 + + w7 +");

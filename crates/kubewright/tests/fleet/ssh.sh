@@ -133,7 +133,8 @@ while read -r question; do
     echo "$name? $question" >>"$here/log"
     case $question in
     '"edits"' | '{"listen"'*) echo '{"Ok":[]}' ;;
-    '{"settings"'* | '{"fields"'* | '{"ownSettings"'* | '{"addons"'*) echo '{"Ok":{}}' ;;
+    '{"fields"'*) echo '{"Ok":{"plugin":"Flannel"}}' ;;
+    '{"settings"'* | '{"ownSettings"'* | '{"addons"'*) echo '{"Ok":{}}' ;;
     '{"firstKey"'*) echo '{"Ok":true}' ;;
     '{"bundle"'*) echo "{\"Ok\":$(has lacks || echo '{}')}" ;;
     '{"mark"'*) mark "$question"; echo '{"Ok":null}' ;;

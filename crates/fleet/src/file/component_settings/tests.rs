@@ -24,9 +24,9 @@ fn read(fields: &str, files: &[(&str, &str)]) -> (ClusterFile, Vec<String>) {
     );
     let path = directory.path().join("c.yaml");
     let mut file = ClusterFile::parse(&path, &text).unwrap();
-    file.read_patches(&path, &host, Release::newest()).unwrap();
+    let patches_read = file.read_patches(&path, &host, Release::newest());
     file.read_documents(&path, &text, &host, Release::newest()).unwrap();
-    let messages = file.read_features(&path, &host).unwrap_or_else(|e| {
+    let messages = patches_read.and_then(|()| file.read_features(&path, &host)).unwrap_or_else(|e| {
         e.faults().into_iter().map(|it| format!("refused: {}", user_file::as_warning(it))).collect()
     });
     (file, messages.iter().map(|it| it.replace(&format!("{}/", directory.path().display()), "")).collect())

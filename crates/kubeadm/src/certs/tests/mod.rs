@@ -24,7 +24,7 @@ const PKI: &str = "/etc/kubernetes/pki";
 const CONFIG: &str = "\
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
-bootstrapTokens: [{token: abcdef.0123456789abcdef}]
+bootstrapTokens: [{token: a1b2c3.0123456789abcdef}]
 localAPIEndpoint: {advertiseAddress: 10.0.0.5}
 ---
 apiVersion: kubeadm.k8s.io/v1beta4

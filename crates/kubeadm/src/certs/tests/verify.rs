@@ -10,7 +10,7 @@ use crate::observed::certificates::authority::load_authority;
 const NODE_CONFIG: &str = "\
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
-bootstrapTokens: [{token: abcdef.0123456789abcdef}]
+bootstrapTokens: [{token: a1b2c3.0123456789abcdef}]
 nodeRegistration: {name: node-1}
 localAPIEndpoint: {advertiseAddress: 10.0.0.5}
 ---

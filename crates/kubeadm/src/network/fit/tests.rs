@@ -84,7 +84,7 @@ fn calico_and_cilium_get_them_where_they_look_for_them() {
     let pod = calico.agent().unwrap().pod().clone();
     assert_eq!(
         pod["containers"][0]["env"],
-        json!([{ "name": "CALICO_IPV4POOL_CIDR", "value": "10.9.0.0/16" }])
+        json!([{ "name": CALICO_DETECTION, "value": "kubernetes-internal-ip" }, { "name": "CALICO_IPV4POOL_CIDR", "value": "10.9.0.0/16" }])
     );
     // These are the defaults of Cilium's Helm chart.
     let masks = "cluster-pool-ipv4-mask-size: '24', cluster-pool-ipv6-mask-size: '120'";

@@ -82,8 +82,12 @@ fn after_each_single_file_the_controller_manager_can_start_and_the_phase_can_be_
     let mut machine = machine();
     let keys = keys_for(&machine, &Root::ALL).unwrap();
     for phase in FORWARD {
-        while !lacking(&machine, &keys, phase).files.is_empty() {
-            write_some(&mut machine, &keys, phase, 1);
+        let mut count = 1;
+        while let left @ 1.. = lacking(&machine, &keys, phase).files.len() {
+            write_some(&mut machine, &keys, phase, count);
+            // Half of a new pair is replaced again, so the next run must get further.
+            count = if lacking(&machine, &keys, phase).files.len() < left { 1 } else { count + 1 };
+            assert!(count < 5, "{phase} makes no progress");
             let manifest =
                 String::from_utf8(read(&machine, &Component::KubeControllerManager.manifest())).unwrap();
             let (certificate, key) = if manifest.contains("ca-signer.pem") {

@@ -78,7 +78,7 @@ fn a_damaged_state_is_named_without_its_keys() {
         NodeState::load(&machine, Path::new(PKI)).err().map(|e| e.to_string())
     };
     assert_eq!(load(&stored), None);
-    assert!(load(&stored.replace("\"version\":1", "\"version\":2")).unwrap().contains("a newer Kubewright"));
+    assert!(load(&stored.replace("\"version\":2", "\"version\":3")).unwrap().contains("a newer Kubewright"));
     for damaged in [&stored[..stored.len() / 2], &stored.replace("\"toKey\"", "\"root\""), ""] {
         let message = load(damaged).unwrap();
         assert!(message.contains("is damaged at line") && !message.contains("BEGIN"), "{message}");

@@ -66,7 +66,8 @@ fn a_registry_that_is_deleted_from_the_file_leaves_the_host() {
             earlier.note(context.host, context.state_directory, &steps).unwrap();
             steps.iter().for_each(|step| step.perform(context, &mut earlier).unwrap());
         }
-        ["a", "b", "own"].map(|name| context.host.exists(&Path::new("/etc/containerd/certs.d").join(name)))
+        ["a", "b", "own"]
+            .map(|name| context.host.exists(&Path::new("/etc/containerd/certs.d").join(name).join(HOSTS)))
     });
     assert_eq!(left, [false, true, true]);
 }
