@@ -102,7 +102,7 @@ case $last in
         ;;
     *' cluster patches') echo /patches; exit ;;
     *' endpoint proxy start '*) printf 127.0.0.1:7443 >"$host/proxy" ;;
-    *' endpoint set '*) printf %s "${command##* }" >"$host/reaches" ;;
+    *' endpoint set '*) address=${command#*' endpoint set '}; printf %s "${address%% *}" >"$host/reaches" ;;
     *' reset '*) rm -f "$host/node" "$host/ca" "$host/control-plane" ;;
     esac
     echo '{"event":"report","report":{}}'
