@@ -27,7 +27,8 @@ cut_sends() {
     echo "$cut of 20 runs have failed"; [ $cut -gt 0 ]
 }
 # Leaves this host nothing of its cluster.
-lose_control_plane() { wipe; rm -rf $PKI /srv/etcd /var/lib/etcd /var/lib/kubewright; }
+# What `node prepare` has written stays, and so do its notes.
+lose_control_plane() { wipe; rm -rf $PKI /srv/etcd /var/lib/etcd; find /var/lib -maxdepth 2 -path '/var/lib/kubewright/*' -not -name earlier -exec rm -rf {} +; }
 # The commands in "Without Kubewright" of the guide on backups.
 by_the_guide() {
     local NODE=$HOSTNAME ADDRESS=$(address "$HOSTNAME")

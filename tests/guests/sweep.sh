@@ -113,6 +113,6 @@ sweep_removed_host() {
     grep -qz /etc/shadow $SWEEP/all
     search 'a file of the removed host' '^$' search_files $SWEEP/all
     printf '%s\n' /registry/secrets/default/ 'BEGIN RSA PRIVATE KEY-----' 'BEGIN EC PRIVATE KEY-----' client-key-data: |
-        { search_files $SWEEP/all || true; } | grep -v /kubewright$ | sed 's/^/a key or a copy of etcd is in /' >>$SWEEP/leaks
+        { search_files $SWEEP/all || true; } | grep -Ev '/kubewright(-[0-9a-f]{64})?$' | sed 's/^/a key or a copy of etcd is in /' >>$SWEEP/leaks
 }
 nothing_leaks() { cat $SWEEP/leaks; [ ! -s $SWEEP/leaks ]; }
