@@ -58,6 +58,7 @@ fn a_registry_that_is_deleted_from_the_file_leaves_the_host() {
     let mut host = FakeHost::ready();
     host.file("/first", "a: {}\nb: {}")
         .file("/second", "b: {}")
+        .directory("/etc/containerd/certs.d/a")
         .file("/etc/containerd/certs.d/own/hosts.toml", "");
     let (left, _) = Testbed::new(host).run(async |context| {
         let mut earlier = Earlier::default();
