@@ -22,7 +22,7 @@ own_cluster() {
     echo ---
     echo "{apiVersion: kubeadm.k8s.io/v1beta4, kind: ClusterConfiguration, kubernetesVersion: $NEWEST}"
     echo ---
-    ssh cp1 cat /var/lib/kubelet/config.yaml
+    cat kubelet.yaml
 }
 with_other_service_range() { sed -E '/serviceSubnet:/d; s|^( *)podSubnet:.*|&\n\1serviceSubnet: 10.112.0.0/12|' cluster.yaml; }
 # A webhook for Secrets that nobody serves.
