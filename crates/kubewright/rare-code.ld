@@ -10,7 +10,7 @@ SECTIONS {
         *(.text.*8commands4etcd* .text.*8commands4node* .text.*8commands8endpoint* .text.*8commands6bundle*)
         *(.text.*7kubeadm7upgrade* .text.*7kubeadm7actions7bundled* .text.*7kubeadm7network* .text.*libunwind*)
         *(.text.*9downloads* .text.*downloads..* .text.*sigstore* .text.*cms..*)
-        *(.text.*ZN7storage* .text.*$storage..* .text.*aws_s* .text.*roxmltree*)
+        *(.text.*ZN7storage* .text.*$storage..* .text.*aws_s* .text.*roxmltree* .text.*configparser* .text.*dotenv_ng*)
         *(.text.*minijinja* .text.*gtmpl* .text.*jsonpath* .text.*pest* .text.*toml_* .text.*similar*)
     }
 } INSERT AFTER .text;

@@ -213,3 +213,24 @@ fn backups_in_a_folder_nearby_are_found() {
     check(vec![page("my prod/etcd-1.tar.age", None)], &["s3://b"]);
     check(vec![page("my prod/c/notes", None), refusal(403, "", "AccessDenied")], &[]);
 }
+
+#[test]
+fn credentials_are_read_in_any_encoding() {
+    let text =
+        "# für uns\r\n[default]\r\naccess_key = id\r\nsecret_key = hunter2\r\nhost_base = 127.0.0.1:1\r\n";
+    let units = || std::iter::once(0xfeff).chain(text.encode_utf16());
+    let files: [Vec<u8>; 4] = [
+        format!("\u{feff}{text}").into(),
+        text.chars().map(|latin_1| latin_1 as u8).collect(),
+        units().flat_map(u16::to_le_bytes).collect(),
+        units().flat_map(u16::to_be_bytes).collect(),
+    ];
+    for bytes in files {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, bytes).unwrap();
+        let access = Access { credentials: Some(file.path()), ..Access::default() };
+        let settings = Bucket::open(&LocalHost::new(None), ("b", ""), access).unwrap().client.settings;
+        assert_eq!(settings.secret.expose(), "hunter2");
+        assert_eq!(settings.server, "https://127.0.0.1:1/");
+    }
+}

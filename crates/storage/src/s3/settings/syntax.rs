@@ -1,147 +1,89 @@
-//! The lines of a file with credentials: variables of a shell, of PowerShell or of a systemd unit, an INI file, or flat YAML or JSON.
+//! Hands a file to the parser of its syntax. The parsers' own errors are never shown, because they may quote a secret.
 
-/// The words that may precede the name of a variable.
-const KEYWORDS: [&str; 10] =
-    ["EXPORT", "SET", "SETX", "DECLARE", "TYPESET", "X", "READONLY", "ENV", "LOCAL", "ARG"];
-/// What separates two assignments, or surrounds them in JSON and YAML.
-const PUNCTUATION: &str = "{},;&\\-";
-const QUOTES: [char; 2] = ['"', '\''];
-/// The profile that counts among several, and that of the lines above the first heading.
-pub(super) const DEFAULT_PROFILE: &str = "default";
+use std::collections::BTreeMap;
 
-/// A name with its value. Further text of a line is a value without a name.
-#[derive(Clone)]
-pub(super) struct Assignment<'a> {
-    /// Counted from 1.
-    pub line: usize,
-    /// The heading above the line, without the word `profile`.
-    pub section: &'a str,
-    /// The words of the name, in upper case. `AWS_ENDPOINT_URL` and `awsEndpointUrl` have the same.
-    pub words: Vec<String>,
-    /// The name of the block in which the line is indented, as below `s3 =` in AWS's configuration.
-    pub block: Option<String>,
-    pub value: &'a str,
-}
+use configparser::ini::{Ini, IniDefault};
+use dotenv_ng_core::{EnvLoader, EnvSequence, Error};
+use serde_json::{Deserializer, Value};
 
-/// The assignments that have a value, in their order. No error quotes the text.
-pub(super) fn parse(text: &str) -> Result<Vec<Assignment<'_>>, String> {
-    let (mut all, mut section, mut block) = (Vec::new(), DEFAULT_PROFILE, None::<(usize, String)>);
-    let lines = text.lines().flat_map(|line| line.trim_end_matches('\r').split('\r'));
-    for (number, whole) in (1..).zip(lines) {
-        let line = whole.trim_start_matches('\u{feff}').trim();
-        if line.is_empty() || line.starts_with(['#', ';']) || is_without_values(line) {
-            continue;
-        }
-        if let Some(name) = heading(line) {
-            (section, block) = (name.strip_prefix("profile ").unwrap_or(name).trim(), None);
-            continue;
-        }
-        let indent = whole.len() - whole.trim_start().len();
-        block = block.filter(|(outer, _)| indent > *outer);
-        let pairs = pairs(line).ok_or_else(|| format!("line {number} is not of the form NAME=VALUE"))?;
-        for (name, value) in pairs {
-            if !name.is_empty() && (!value.is_ascii() || value.contains(char::is_control)) {
-                return Err(format!(
-                    "the value in line {number} has a character that is not ASCII, such as a curly quote"
-                ));
-            }
-            let words = words(name);
-            if value.is_empty() {
-                block = block.or(Some((indent, words.concat())));
-            } else {
-                let block = block.as_ref().map(|(_, name)| name.clone());
-                all.push(Assignment { line: number, section, words, block, value });
-            }
-        }
+/// Stands in a value for a variable that no earlier line sets. A text with this character is refused.
+pub(super) const UNSET: char = '\0';
+/// Each reference can nest in another, or double the size of a value.
+const MOST_REFERENCES: usize = 32;
+
+/// Values by their names, as the file spells them.
+pub(super) type Entries = BTreeMap<String, String>;
+
+/// The variables of a shell or of a systemd environment file.
+pub(super) fn parse_variables(text: &str) -> Result<Entries, String> {
+    let assignments: Vec<_> = text.lines().map(|line| if sets_nothing(line) { "" } else { line }).collect();
+    if assignments.iter().flat_map(|line| line.matches('$')).count() > MOST_REFERENCES {
+        return Err(format!("it has more than {MOST_REFERENCES} dollar signs; keep only the lines for S3"));
     }
-    Ok(all)
-}
-
-/// Whether a line of a script only exports variables that other lines set.
-fn is_without_values(line: &str) -> bool {
-    let is_name = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || "_ ".contains(c);
-    matches!(line, "set -a" | "set +a")
-        || line.strip_prefix("export ").is_some_and(|it| it.chars().all(is_name))
-}
-
-fn heading(line: &str) -> Option<&str> {
-    let (name, rest) = line.strip_prefix('[')?.split_once(']')?;
-    (rest.is_empty() || rest.trim_start().starts_with(['#', ';'])).then(|| name.trim())
-}
-
-/// The names and values of a line. `None` if the line does not begin with an assignment.
-fn pairs(line: &str) -> Option<Vec<(&str, &str)>> {
-    let (mut rest, mut pairs) = (line.strip_prefix("Environment=").unwrap_or(line), Vec::new());
-    while !is_comment(rest) {
-        rest = rest.trim_start_matches(|c: char| c.is_whitespace() || PUNCTUATION.contains(c));
-        if rest.is_empty() || rest.starts_with('#') {
-            break;
-        }
-        let Some((name, after)) = split_name(rest) else {
-            if pairs.is_empty() {
-                return None;
-            }
-            pairs.push(("", rest));
-            break;
-        };
-        let (value, after) = split_value(name, after);
-        pairs.push((name, value));
-        rest = after;
-    }
-    Some(pairs)
-}
-
-/// After a value, a semicolon begins a comment in an INI file, and the next command in a shell.
-fn is_comment(rest: &str) -> bool {
-    rest.trim_start().strip_prefix(';').map(str::trim_start).is_some_and(|next| {
-        let name = next.strip_prefix("export ").unwrap_or(next).split_once('=').map(|(name, _)| name);
-        !name.is_some_and(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'))
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let loaded = EnvLoader::with_reader(assignments.join("\n").into_bytes().as_slice())
+        .sequence(EnvSequence::InputOnly)
+        .multiline(false)
+        .substitution(true)
+        .substitutions(words.map(|name| (name, UNSET)))
+        .load();
+    loaded.map(Entries::from_iter).map_err(|error| match error {
+        Error::Parse(error, _) => format!("line {} is not of the form NAME=VALUE", error.line()),
+        _ => "a line is not of the form NAME=VALUE".into(),
     })
 }
 
-/// Splits at the first `=`, or at a colon that cannot be a part of an address.
-fn split_name(text: &str) -> Option<(&str, &str)> {
-    let (end, _) = text.match_indices(['=', ':']).find(|(at, sign)| {
-        let after = &text[at + 1..];
-        *sign == "="
-            || after.is_empty()
-            || after.starts_with(char::is_whitespace)
-            || text[..*at].ends_with(QUOTES)
-    })?;
-    Some((&text[..end], &text[end + 1..])).filter(|(name, _)| !name.contains("://"))
+/// Whether a line is a comment, sets options of the shell, or exports the variables of other lines.
+fn sets_nothing(line: &str) -> bool {
+    let begins = |start: &str| line.trim_start().starts_with(start);
+    begins("#") || begins(";") || ["set -", "set +", "export "].into_iter().any(begins) && !line.contains('=')
 }
 
-/// The value at the beginning of a text, and what follows it.
-fn split_value<'a>(name: &str, text: &'a str) -> (&'a str, &'a str) {
-    let text = text.trim_start();
-    let until = |quote: char, text: &'a str| text.split_once(quote).unwrap_or((text, ""));
-    // In `set "NAME=VALUE"`, the quote opens before the name.
-    if let Some(quote) = QUOTES.into_iter().find(|quote| name.matches(*quote).count() % 2 == 1) {
-        return until(quote, text);
-    }
-    if let Some((value, rest)) =
-        QUOTES.into_iter().find_map(|quote| Some(until(quote, text.strip_prefix(quote)?)))
-    {
-        return (value.trim(), rest);
-    }
-    match text.split_once(char::is_whitespace).unwrap_or((text, "")) {
-        ("#", _) => ("", ""),
-        // A secret may end with a semicolon, unless another command follows.
-        (value, rest) if !rest.trim_start().starts_with('#') && !rest.is_empty() => {
-            (value.trim_end_matches([';', ',']), rest)
-        }
-        last => last,
-    }
+/// A JSON object, and the variables below it.
+pub(super) fn parse_json(text: &str) -> Result<Entries, String> {
+    let mut stream = Deserializer::from_str(text).into_iter::<BTreeMap<String, Value>>();
+    let object = stream.next().transpose().map_err(|e| format!("line {} is not valid JSON", e.line()))?;
+    let (json, rest) = text.split_at_checked(stream.byte_offset()).unwrap_or((text, ""));
+    // The empty lines keep the line numbers in errors right.
+    let variables = parse_variables(&("\n".repeat(json.matches('\n').count()) + rest))?;
+    let fields = object.into_iter().flatten().filter(|(_, value)| !value.is_null());
+    let fields = fields.map(|(name, value)| (name, value.as_str().map_or(value.to_string(), String::from)));
+    Ok(fields.chain(variables).collect())
 }
 
-fn words(name: &str) -> Vec<String> {
-    let (mut spaced, mut previous) = (String::new(), ' ');
-    for character in name.chars() {
-        if character.is_ascii_uppercase() && (previous.is_ascii_lowercase() || previous.is_ascii_digit()) {
-            spaced.push(' ');
-        }
-        spaced.push(if character.is_ascii_alphanumeric() { character.to_ascii_uppercase() } else { ' ' });
-        previous = character;
+/// The sections of an INI file, without the word `profile` in their names. The lines above the first heading have an empty name.
+/// A setting that is indented below `s3 =` is called `s3.NAME`.
+pub(super) fn parse_sections(text: &str) -> Result<BTreeMap<String, Entries>, String> {
+    let mut sections = BTreeMap::<_, Entries>::new();
+    for (heading, name, value) in parse_ini(text, true)? {
+        let heading = heading.strip_prefix("profile ").unwrap_or(&heading).trim();
+        let entries = sections.entry(heading.into()).or_default();
+        let (first, indented) = value.split_once('\n').unwrap_or((&value, ""));
+        let block = if first.trim().is_empty() { format!("{name}.") } else { String::new() };
+        let inner = parse_ini(indented, false)?.into_iter();
+        entries.extend(inner.map(|(_, name, value)| (format!("{block}{name}"), value)));
+        entries.insert(name, first.into());
     }
-    spaced.split_whitespace().skip_while(|word| KEYWORDS.contains(word)).map(String::from).collect()
+    Ok(sections)
+}
+
+/// The heading, name and value of each setting.
+fn parse_ini(text: &str, has_blocks: bool) -> Result<Vec<(String, String, String)>, &'static str> {
+    const MALFORMED: &str = "a line of the profile is neither [HEADING] nor NAME = VALUE";
+    let mut options = IniDefault::default();
+    options.default_section = String::new();
+    options.case_sensitive = true;
+    options.enable_inline_comments = false;
+    options.multiline = has_blocks;
+    let mut settings = Vec::new();
+    for (heading, entries) in Ini::new_from_defaults(options).read(text.into()).map_err(|_| MALFORMED)? {
+        for (name, value) in entries {
+            let value = value.filter(|_| !name.contains(char::is_whitespace)).ok_or(MALFORMED)?;
+            let unquoted = value.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+            settings.push((heading.clone(), name, unquoted.unwrap_or(&value).to_owned()));
+        }
+    }
+    // The parser's order is random, and `[a]` and `[profile a]` may have the same setting.
+    settings.sort();
+    Ok(settings)
 }

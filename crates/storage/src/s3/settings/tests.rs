@@ -3,6 +3,10 @@
 use super::*;
 
 const KEYS: &str = "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=se/cr=et\n";
+const S3CMD: &str = "[default]\naccess_key = id\nsecret_key = se/cr=et\n";
+const RCLONE: &str = "[store]\ntype = s3\naccess_key_id = id\nsecret_access_key = se/cr=et\n";
+const AWS: &str = "[default]\naws_access_key_id = id\naws_secret_access_key = se/cr=et\n";
+const JSON: &str = "{\n  \"AccessKeyId\": \"id\",\n  \"SecretAccessKey\": \"se/cr=et\"\n}\n";
 const OURS: &str = "http://minio.lan:9000";
 const AMAZON: &str = "https://b.s3.us-east-1.amazonaws.com";
 
@@ -16,6 +20,13 @@ fn check(text: &str, server: &str) {
     );
 }
 
+/// The address of the bucket.
+#[track_caller]
+fn address(text: &str, bucket: &str) -> String {
+    let found = Settings::parse(text, bucket).unwrap_or_else(|e| panic!("{e}: {text}"));
+    format!("{}{}", found.server.to_string().trim_end_matches('/'), found.root)
+}
+
 #[track_caller]
 fn check_refused(text: &str, beginning: &str) {
     let reason = Settings::parse(text, "b").map(|it| it.server).expect_err(text);
@@ -24,64 +35,84 @@ fn check_refused(text: &str, beginning: &str) {
 }
 
 #[test]
-fn credentials_are_read_as_people_write_them() {
+fn variables_are_read_as_a_shell_or_systemd_reads_them() {
     let texts = [
         KEYS,
-        "\u{feff}export AWS_ACCESS_KEY_ID='id'\r\n\r\n# a comment\r\nexport AWS_SECRET_ACCESS_KEY=\"se/cr=et\" # ours\r\nAWS_SESSION_TOKEN=",
-        "[other]\naws_access_key_id = x\n[default]\naws_access_key_id = id ; ours\naws_secret_access_key = se/cr=et",
-        "[backup]\naws_access_key_id=id\naws_secret_access_key=se/cr=et",
-        "AWS_ACCESS_KEY_ID=id\rAWS_SECRET_ACCESS_KEY=se/cr=et\rAWS_SESSION_TOKEN= # none\r",
-        "AWS_ACCESS_KEY_ID=id; AWS_SECRET_ACCESS_KEY=se/cr=et\nexport AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY",
+        "#!/bin/sh\nset -a\nexport AWS_ACCESS_KEY_ID='id'\n\nexport\tAWS_SECRET_ACCESS_KEY=\"se/cr=et\" # ours\nAWS_SESSION_TOKEN= # none",
+        "; systemd's comment\n  AWS_ACCESS_KEY_ID = id  \nAWS_SECRET_ACCESS_KEY=se/cr=et",
+        "AWS_ACCESS_KEY_ID=old\nAWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=se/cr=et\nexport AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY",
     ];
     texts.into_iter().for_each(|text| check(text, AMAZON));
-    check_refused("AWS_ACCESS_KEY_ID=id", "it lacks AWS_SECRET_ACCESS_KEY");
-    check_refused("id:hunter2", "line 1 is not of the form NAME=VALUE");
+    check(&format!("{KEYS}AWS_CREDENTIAL_EXPIRATION=2027-01-05T03:00:00+00:00"), AMAZON);
+    check(&format!("{KEYS}AWS_ENDPOINT_URL_S3={OURS}\nAWS_ENDPOINT_URL=http://all.lan"), OURS);
+    check(
+        &format!("{KEYS}AWS_ENDPOINT_URL={OURS}\nTOKEN=other\nPATH=$PATH:/opt\nMONITOR=https://example.org"),
+        OURS,
+    );
 }
 
 #[test]
-fn a_server_is_used_in_every_spelling() {
-    let names = "AWS_ENDPOINT_URL AWS_ENDPOINT AWS_ENDPOINTS AWS_ENDPOINT_URL_S3 AWS_S3_ENDPOINT AWS_S3_ENDPOINT_URL S3_ENDPOINT \
-                 S3_URL S3_HOST s3Url endpoint endpoint_url endpointUrl host_base MINIO_ENDPOINT MINIO_SERVER_URL MINIO_HOST \
-                 RCLONE_S3_ENDPOINT RCLONE_CONFIG_STORE_ENDPOINT etcd-s3-endpoint aws_endpoint";
-    let forms = [
-        "N=V",
-        "export N='V'",
-        "export\tN=V;",
-        "declare -x N=\"V\"",
-        "N = V/ # ours",
-        "N: V",
-        "- N=V",
-        "\"N\": \"V\",",
-        "set \"N=V\"",
-        "$env:N = \"V\"",
-        "Environment=\"A=b\" \"N=V\"",
-        "export A=b N=V",
-        "A=b; N=V",
-        "--N=V",
+fn a_variable_has_the_value_of_an_earlier_line_and_never_that_of_the_process() {
+    // Every process that runs this test has a `PATH`.
+    let text = "PATH=id\nSTORE_HOST=minio.lan\nAWS_ACCESS_KEY_ID=${PATH}\nAWS_SECRET_ACCESS_KEY=se/cr=et\n\
+                AWS_ENDPOINT_URL=\"http://$STORE_HOST:9000\"";
+    check(text, OURS);
+    for value in ["$PATH", "${PATH}", "\"a$PATH\"", "$LATER\nLATER=a", "$AWS_ENDPOINT_URL", "${NONE:-a}"] {
+        check_refused(
+            &format!("{KEYS}AWS_ENDPOINT_URL={value}"),
+            "AWS_ENDPOINT_URL uses a variable that no earlier line sets",
+        );
+    }
+    for value in ["'a$PATH #;'", "\"a\\$PATH #;\""] {
+        let found = Settings::parse(&format!("{KEYS}AWS_SECRET_ACCESS_KEY={value}"), "b").unwrap();
+        assert_eq!(found.secret.expose(), "a$PATH #;");
+    }
+    check_refused(&format!("{S3CMD}access_token = $PATH"), "s3cmd takes access_token from its environment");
+}
+
+#[test]
+fn each_tool_names_its_server_with_any_line_ends() {
+    let texts = [
+        format!("{KEYS}AWS_ENDPOINT_URL={OURS}"),
+        format!("{JSON}AWS_ENDPOINT_URL={OURS}"),
+        format!("{AWS}endpoint_url = {OURS}\n[other]\naws_access_key_id = x\nendpoint_url = http://other"),
+        format!("{AWS}  endpoint_url = {OURS}"),
+        format!("{}[profile a]\ns3 =\n  endpoint_url = {OURS}", AWS.replace("default", "a")),
+        format!(
+            "{AWS}services = own\n[services own]\nsts =\n  endpoint_url = http://sts.lan\ns3 =\n  endpoint_url = {OURS}"
+        ),
+        format!("[nas]\ntype = sftp\nhost = nas.lan\n\n{RCLONE}; ours\nprovider = Minio\nendpoint = {OURS}"),
+        format!("{S3CMD}host_base = minio.lan:9000\nuse_https = False"),
+        format!("# no heading\n{}host_base = \"{OURS}\"", S3CMD.replace("[default]", "")),
+        format!("AWS_ENDPOINT_URL={OURS}\n{S3CMD}host_base = s3.amazonaws.com"),
     ];
-    for name in names.split_whitespace() {
-        for form in forms {
-            check(&format!("{KEYS}{}", form.replace('V', OURS).replace('N', name)), OURS);
+    for text in texts {
+        for line_end in ["\n", "\r\n", "\r", " \n\n"] {
+            check(&text.replace('\n', line_end), OURS);
+            check(&format!("\u{feff}{}", text.replace('\n', line_end)), OURS);
         }
     }
 }
 
 #[test]
-fn the_files_of_other_tools_are_read() {
-    let texts = [
-        "[store]\ntype = s3\nprovider = Minio\naccess_key_id = id\nsecret_access_key = se/cr=et\nendpoint = http://minio.lan:9000",
-        "[default]\naccess_key = id\nsecret_key = se/cr=et\nhost_base = minio.lan:9000\nhost_bucket = %(bucket)s.minio.lan:9000\n\
-         use_https = False\ncloudfront_host = cloudfront.amazonaws.com\nproxy_host =\nproxy_port = 0\n\
-         gpg_decrypt = %(gpg_command)s -d --verbose --no-use-agent -o %(output_file)s %(input_file)s\n\
-         website_endpoint = http://%(bucket)s.s3-website-%(location)s.amazonaws.com/",
-        "[a]\naws_access_key_id = id\naws_secret_access_key = se/cr=et\n[profile a]\ns3 =\n  endpoint_url = http://minio.lan:9000",
-        "[default]\naws_access_key_id = id\naws_secret_access_key = se/cr=et\nservices = own\n[services own]\n\
-         sts =\n  endpoint_url = http://sts.lan\ns3 =\n  endpoint_url = http://minio.lan:9000",
-        "MINIO_ROOT_USER=id\nMINIO_ROOT_PASSWORD=se/cr=et\nMINIO_HOST=minio.lan\nMINIO_PORT=9000\nMINIO_SECURE=false",
-        "{\"accessKey\":\"id\",\"secretKey\":\"se/cr=et\",\"endpoint\":\"http://minio.lan:9000\"}",
-        "---\nAccess Key: id\nSecret Key: se/cr=et\nEndpoint: http://minio.lan:9000",
-    ];
-    texts.into_iter().for_each(|text| check(text, OURS));
+fn a_profile_for_amazon_may_have_other_settings() {
+    check(
+        &format!("{AWS}output = json\nmfa_serial = arn:aws:iam::1:mfa/a\n[profile b]\nregion = eu-west-1"),
+        AMAZON,
+    );
+    check(
+        &format!(
+            "{RCLONE}provider = AWS\nserver_side_encryption = aws:kms\n[nas]\ntype = sftp\nhost = nas.lan"
+        ),
+        AMAZON,
+    );
+    check(S3CMD, AMAZON);
+}
+
+#[test]
+fn a_secret_in_a_profile_has_no_comment_and_no_escapes() {
+    let found = Settings::parse(&format!("{RCLONE}secret_access_key = $a#b;c\\n"), "b").unwrap();
+    assert_eq!(found.secret.expose(), "$a#b;c\\n");
 }
 
 #[test]
@@ -90,7 +121,9 @@ fn a_profile_of_s3cmd_reaches_the_region_of_its_bucket() {
         let text = format!(
             "[default]\naccess_key = id\naccess_token = \nbucket_location = {location}\nhost_base = {host}\n\
              host_bucket = %(bucket)s.{host}\nsecret_key = se/cr=et\nsignurl_use_https = False\n\
-             simpledb_host = sdb.amazonaws.com\nuse_https = True\n{more}"
+             simpledb_host = sdb.amazonaws.com\ncloudfront_host = cloudfront.amazonaws.com\nproxy_host =\nproxy_port = 0\n\
+             gpg_decrypt = %(gpg_command)s -d --passphrase-fd %(passphrase_fd)s\nwebsite_index = index.html\n\
+             website_endpoint = http://%(bucket)s.s3-website-%(location)s.amazonaws.com/\ncheck_ssl_hostname = True\nuse_https = True\n{more}"
         );
         let found = Settings::parse(&text, "b").unwrap();
         format!("{} {}", found.region, found.server)
@@ -107,95 +140,131 @@ fn a_profile_of_s3cmd_reaches_the_region_of_its_bucket() {
             format!("{region} https://b.s3.{region}.amazonaws.com/")
         );
     }
-    assert_eq!(read("fr-par", "s3.example.org", ""), "fr-par https://s3.example.org/");
-    assert_eq!(read(":cold", "s3.example.org", ""), "us-east-1 https://s3.example.org/");
-    check(&format!("{KEYS}endpoint = https://s3.amazonaws.com"), "https://s3.amazonaws.com");
-    check(&format!("{KEYS}BUCKET_LOCATION=cellar"), AMAZON);
-    check("access_key = id\nsecret_key = se/cr=et\nbucket_location = US", AMAZON);
-    check_refused(
-        "access_key = id\nsecret_key = hunter2\nbucket_location = fr-par",
-        "line 3 is not meant for Amazon",
-    );
+    assert_eq!(read("fr-par", "s3.example.org", ""), "fr-par https://b.s3.example.org/");
+    assert_eq!(read(":cold", "s3.example.org", ""), "us-east-1 https://b.s3.example.org/");
 }
 
 #[test]
-fn only_the_token_of_the_keys_is_sent() {
+fn host_bucket_of_s3cmd_is_followed() {
+    let with = |template: &str| {
+        format!("{S3CMD}host_base = minio.lan:9000\nuse_https = no\nhost_bucket = {template}\n")
+    };
+    assert_eq!(address(&with("%(bucket)s.minio.lan:9000"), "b"), "http://b.minio.lan:9000");
+    assert_eq!(address(&with("%(bucket)s.minio.lan:9000"), "b.c"), "http://minio.lan:9000/b.c");
+    assert_eq!(address(&format!("{S3CMD}host_bucket = %(bucket)s.minio.lan"), "b"), "https://b.minio.lan");
+    for template in [
+        "minio.lan:9000",
+        "minio.lan:9000/%(bucket)s",
+        "%(bucket)s.s3.amazonaws.com",
+        "%(bucket)s.minio.lan:9000\nAWS_S3_ADDRESSING_STYLE=path",
+    ] {
+        assert_eq!(address(&with(template), "b"), "http://minio.lan:9000/b", "{template}");
+    }
+    check_refused(&with("%(bucket)s-1.minio.lan"), "host_bucket must begin");
+    check_refused(&format!("{S3CMD}host_bucket = minio.lan"), "host_bucket must begin");
+}
+
+#[test]
+fn the_provider_of_rclone_is_followed() {
+    for (more, bucket, expected) in [
+        ("provider = Alibaba", "b", "https://b.example.org"),
+        ("provider = TencentCOS\nforce_path_style = true", "b", "https://b.example.org"),
+        ("provider = Ceph", "b", "https://example.org/b"),
+        ("force_path_style = false", "b", "https://b.example.org"),
+        ("force_path_style = false", "b.c", "https://example.org/b.c"),
+        ("force_path_style = false\nendpoint = http://10.0.0.1", "b", "http://10.0.0.1/b"),
+    ] {
+        assert_eq!(address(&format!("{RCLONE}endpoint = example.org\n{more}"), bucket), expected, "{more}");
+    }
+}
+
+#[test]
+fn temporary_credentials_have_their_token() {
     let texts = [
-        "access_key = id\naccess_token = to/ken=\nsecret_key = secret",
-        "{\n  \"Code\" : \"Success\",\n  \"Type\" : \"AWS-HMAC\",\n  \"AccessKeyId\" : \"ASIA1\",\n  \
-         \"SecretAccessKey\" : \"secret\",\n  \"Token\" : \"to/ken=\",\n  \"Expiration\" : \"2027-01-05T03:00:00Z\"\n}",
-        "AWS_ACCESS_KEY_ID=ASIA1\nAWS_SECRET_ACCESS_KEY=secret\nAWS_SESSION_TOKEN=to/ken=\nTOKEN=other",
+        format!("{KEYS}AWS_SESSION_TOKEN=to/ken="),
+        format!("{AWS}aws_session_token = to/ken="),
+        format!("{RCLONE}session_token = to/ken="),
+        format!("{S3CMD}access_token = to/ken="),
+        JSON.replace('{', r#"{"Code": "Success", "Type": "AWS-HMAC", "Token": "to\/ken=", "Expiration": "2027-01-05T03:00:00Z","#),
+        JSON.replace('{', r#"{"Version": 1, "Later": "field", "SessionToken": "to/ken=", "RoleArn": "arn:aws:iam::1:role/a","#),
     ];
     for text in texts {
-        assert_eq!(Settings::parse(text, "b").unwrap().token.expect(text).expose(), "to/ken=");
-    }
-    check(&format!("{KEYS}TOKEN=hunter2\nACCESS_TOKEN=hunter2"), AMAZON);
-}
-
-#[test]
-fn nothing_goes_to_amazon_if_the_file_points_elsewhere() {
-    let lines = [
-        "AWS_ENDPIONT=http://minio.lan:9000",
-        "TARGET=minio.lan:9000",
-        "WHERE=minio.lan",
-        "WHERE=10.0.0.7",
-        "WHERE=[fd00::1]:9000",
-        "MY_HOST=minio",
-        "URL=https://ec2-1-2-3-4.compute-1.amazonaws.com",
-        "MC_HOST_store=https://id:hunter2@minio.lan",
-        "RESTIC_REPOSITORY=s3:minio.lan/b",
-        "AWS_ENDPOINT_URL_STS=http://minio.lan",
-        "OPTIONS=\"--quiet --endpoint-url http://minio.lan\"",
-        "AWS_REGION=eu-west-1 minio.lan:9000",
-        "AWS_ENDPOINT=$SERVER",
-        "AWS_ENDPOINT=http://id:hunter2@minio.lan",
-        "AWS_ENDPOINT=ftp://minio.lan",
-        "AWS_ENDPOINT http://minio.lan",
-        "http://minio.lan/?a=b",
-        "RCLONE_S3_PROVIDER=Wasabi",
-        "BACKUP_SERVER=nas",
-        "AWS_REGION=auto",
-    ];
-    lines.into_iter().for_each(|line| check_refused(&format!("{KEYS}{line}"), "line 3 "));
-    check_refused(&format!("{KEYS}[minio]\naws_access_key_id=x\nendpoint_url={OURS}"), "line 5 ");
-    check_refused("MINIO_ACCESS_KEY=id\nMINIO_SECRET_KEY=hunter2", "line 1 is not meant for Amazon");
-}
-
-#[test]
-fn two_servers_are_refused() {
-    let with = |line: &str| format!("{KEYS}AWS_ENDPOINT_URL={OURS}\n{line}");
-    let others = [
-        "AWS_ENDPOINT_URL=http://other:9000",
-        "AWS_ENDPOINT=http://minio.lan:9001",
-        "S3_ENDPOINT=https://minio.lan:9000",
-        "S3_ENDPOINT=https://s3.amazonaws.com",
-        "S3_TARGET=other:9000",
-        "HOST=other",
-        "BACKUP_ENDPOINT=http://other",
-    ];
-    others.into_iter().for_each(|line| check_refused(&with(line), "lines 3 and 4 name different servers"));
-    for line in ["AWS_ENDPOINT=MINIO.lan:9000/", "MC_HOST_a=http://id:hunter2@minio.lan:9000"] {
-        check(&with(line), OURS);
+        assert_eq!(Settings::parse(&text, "b").unwrap().token.expect(&text).expose(), "to/ken=");
     }
 }
 
 #[test]
-fn lines_about_other_things_change_nothing() {
-    let others = "BUCKET=my.backups\nTARGET=s3://my.backups/prod\nS3_URL=s3://b\nS3_SCRIPT=run.sh\nETCD_ENDPOINT=https://etcd:2379\n\
-                  AWS_CONFIG_FILE=aws.ini\nAT=12:30\nRELEASE=1.37.0\n\
-                  PASSWORD=a:1\nMINIO_ROOT_USER=admin\nAWS_ROLE_ARN=arn:aws:iam::1:role/a\nAWS_ENDPOINT_URL=\n# AWS_ENDPOINT=http://old\n";
-    check(&format!("{KEYS}{others}"), AMAZON);
-    check(&format!("{KEYS}host_base = s3.amazonaws.com\nhost_bucket = %(bucket)s.s3.amazonaws.com"), AMAZON);
-    let beside = [
-        "MONITOR_URL=https://ping.example.org/1",
-        "AWS_ENDPOINT_URL_STS=https://sts.lan",
-        "MINIO_BROWSER_REDIRECT_URL=http://minio.lan:9001",
-        "[other]\naws_access_key_id=x\nendpoint_url=http://other",
-    ];
-    beside
-        .into_iter()
-        .for_each(|line| check(&format!("{KEYS}{others}AWS_ENDPOINT_URL={OURS}\n{line}"), OURS));
-    check(&format!("{KEYS}AWS_ENDPOINT_URL_S3={OURS}\nAWS_ENDPOINT_URL=http://all.lan"), OURS);
+fn nothing_goes_to_amazon_if_the_file_may_point_elsewhere() {
+    for (keys, more, beginning) in [
+        (KEYS, "S3_ENDPOINT=http://minio.lan", "S3_ENDPOINT is not read"),
+        (KEYS, "WHERE=nas", "WHERE is not read"),
+        (KEYS, "WHERE=$SERVER", "WHERE is not read"),
+        (KEYS, "Environment=AWS_ENDPOINT_URL=http://minio.lan", "Environment is not read"),
+        (KEYS, "$env:AWS_ENDPOINT_URL = \"http://minio.lan\"", "a line is not read"),
+        (KEYS, "http://id:hunter2@minio.lan/?a=b", "a line is not read"),
+        (KEYS, "hunter2==", "a line is not read"),
+        (KEYS, "AWS_PAGER=less AWS_ENDPOINT_URL=http://minio.lan", "AWS_PAGER is not read"),
+        (KEYS, "AWS_SECRET_ACCESS_KEY=hunter2 S3_HOST=minio.lan", "AWS_SECRET_ACCESS_KEY has more text"),
+        (KEYS, "AWS_SECRET_ACCESS_KEY=hunter2;S3_HOST=minio.lan", "AWS_SECRET_ACCESS_KEY has more text"),
+        (KEYS, "AWS_REGION=eu-west-1 minio.lan", "AWS_REGION has more text"),
+        (KEYS, "AWS_ENDPOINT_URL=minio.lan\nAWS_ENDPOINT_URL=", "AWS_ENDPOINT_URL is empty"),
+        (RCLONE, "[nas]\ntype = sftp\nAWS_ENDPOINT_URL=minio.lan", "AWS_ENDPOINT_URL in another profile"),
+        (KEYS, "AWS_REGION=auto", "the region is not Amazon's"),
+        (JSON, "url=minio.lan", "url is not read"),
+        (AWS, "endpoint = nas", "endpoint is not read"),
+        (AWS, "s3 =\n  endpiont = minio.lan", "s3.endpiont is not read"),
+        (AWS, "[profile b]\nendpoint_url = http://minio.lan", "endpoint_url in another profile"),
+        (RCLONE, "host_base = minio.lan", "host_base is not read"),
+        (RCLONE, "provider = Wasabi", "the provider is not Amazon's"),
+        (S3CMD, "bucket_location = fr-par", "the region is not Amazon's"),
+    ] {
+        check_refused(&format!("{keys}{more}"), beginning);
+    }
+    check_refused(&JSON.replace('{', r#"{"s3": {"url": "minio.lan"},"#), "s3 is not read");
+    for value in [
+        "http://id:hunter2@minio.lan",
+        "ftp://minio.lan",
+        "minio.lan:port",
+        "minio.lan:70000",
+        "http://",
+        "'$HOST'",
+    ] {
+        check_refused(&format!("{KEYS}AWS_ENDPOINT_URL={value}"), "AWS_ENDPOINT_URL is not the address");
+    }
+}
+
+#[test]
+fn other_forms_are_refused_with_their_cause() {
+    for line in [
+        "id:hunter2",
+        "AWS_ENDPOINT_URL: minio.lan",
+        "set \"A=hunter2\"",
+        "declare -x A=hunter2",
+        "A=\"hunter2\nB=c\"",
+        ". hunter2",
+    ] {
+        check_refused(&format!("{KEYS}{line}"), "line 3 is not of the form NAME=VALUE");
+    }
+    for (keys, more, beginning) in [
+        ("", "", "it lacks AWS_ACCESS_KEY_ID"),
+        ("", "MINIO_ROOT_USER=id\nMINIO_ROOT_PASSWORD=hunter2", "it lacks AWS_ACCESS_KEY_ID"),
+        ("", "AWS_ACCESS_KEY_ID=id", "it lacks AWS_SECRET_ACCESS_KEY"),
+        ("", "A\0W\0S\0", "it is not text"),
+        ("", "{\n\"Token\": hunter2}", "line 2 is not valid JSON"),
+        ("", "[store]\ntype = s3\nenv_auth = true", "no profile has"),
+        (JSON, "hunter2", "line 5 is not of the form"),
+        (KEYS, "AWS_SECRET_ACCESS_KEY=$(cat hunter2)", "AWS_SECRET_ACCESS_KEY is the output of a command"),
+        (KEYS, "AWS_SECRET_ACCESS_KEY=\u{201c}hunter2\u{201d}", "AWS_SECRET_ACCESS_KEY has a character"),
+        (KEYS, "AWS_S3_ADDRESSING_STYLE=hunter2", "AWS_S3_ADDRESSING_STYLE is neither"),
+        (KEYS, &"A=a$A$A\n".repeat(64), "it has more than 32 dollar signs"),
+        (RCLONE, "type = s3 ; ours\naccess_key_id = id ; ours", "access_key_id has more text"),
+        (AWS, "hunter2", "a line of the profile is neither"),
+        (AWS, "[hunter2", "a line of the profile is neither"),
+        (AWS, "region = eu-west-1 ; ours", "region has more text"),
+        (RCLONE, "[second]\naccess_key_id = hunter2", "it has several profiles"),
+    ] {
+        check_refused(&format!("{keys}{more}"), beginning);
+    }
 }
 
 #[test]
@@ -220,10 +289,6 @@ fn both_styles_of_address() {
         "https://b.example.org",
         "",
     );
-    check("endpoint = example.org\nforce_path_style = false", "b", "https://b.example.org", "");
-    check("endpoint = example.org\nforce_path_style = true", "b", "https://example.org", "/b");
-    check("endpoint = example.org\nforce_path_style = false", "b.c", "https://example.org", "/b.c");
-    check("endpoint = http://10.0.0.1\nforce_path_style = false", "b", "http://10.0.0.1", "/b");
 }
 
 #[test]
@@ -235,11 +300,27 @@ fn a_proxy_in_the_file_replaces_those_of_the_caller() {
     };
     let of_caller = [("https_proxy", "tls:1"), ("http_proxy", "plain:1")];
     assert_eq!(proxy("", &of_caller), "http://tls:1");
-    assert_eq!(proxy("endpoint=http://minio.lan", &of_caller), "http://plain:1");
-    assert_eq!(proxy("endpoint=http://minio.lan\nno_proxy=a.org,.lan", &of_caller), "");
+    assert_eq!(proxy("AWS_ENDPOINT_URL=http://minio.lan", &of_caller), "http://plain:1");
+    assert_eq!(proxy("AWS_ENDPOINT_URL=http://minio.lan\nno_proxy=a.org,.lan", &of_caller), "");
     assert_eq!(proxy("https_proxy=own:1", &[("HTTPS_PROXY", "tls:1"), ("NO_PROXY", "*")]), "http://own:1");
     assert_eq!(proxy("ALL_PROXY=socks5://own:1", &of_caller), "socks5://own:1");
     for address in ["http://me:hunter2/x@proxy:1", "http://me:hunter2%zz@proxy:1", ":::bad", "ftp://proxy"] {
-        check_refused(&format!("{KEYS}HTTPS_PROXY={address}"), "line 3 has no address of a proxy");
+        check_refused(&format!("{KEYS}HTTPS_PROXY={address}"), "HTTPS_PROXY is not the address of a proxy");
     }
+}
+
+#[test]
+fn the_proxy_of_s3cmd_is_used() {
+    let proxy = |more: &str| {
+        Settings::parse(&format!("{S3CMD}host_base = minio.lan\nproxy_host = own\n{more}"), "b")
+            .unwrap()
+            .proxy(&[])
+    };
+    assert_eq!(proxy("").as_deref(), Some("http://own:3128"));
+    assert_eq!(proxy("proxy_port = 8080\nuse_https = False").as_deref(), Some("http://own:8080"));
+    assert_eq!(proxy("NO_PROXY=*"), None);
+    check_refused(
+        &format!("{S3CMD}proxy_host = own\nproxy_port = hunter2"),
+        "proxy_host with proxy_port is not",
+    );
 }
