@@ -1,7 +1,7 @@
 //! How users write where a target is.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use crate::StorageError;
@@ -24,12 +24,17 @@ pub enum Address {
     },
     /// `exec:PATH`.
     Program(PathBuf),
+    /// An absolute path on this machine.
+    Directory(PathBuf),
 }
 
 impl FromStr for Address {
     type Err = StorageError;
 
     fn from_str(text: &str) -> Result<Self, StorageError> {
+        if text.starts_with('/') && !text.contains(char::is_control) {
+            return Ok(Self::Directory(Path::new(text).components().collect()));
+        }
         let parsed = match text.trim().split_once(':').filter(|_| !text.trim().contains(char::is_control)) {
             Some((scheme, rest)) => match (scheme.to_lowercase().as_str(), rest.strip_prefix("//")) {
                 ("s3", Some(rest)) => s3(rest),
@@ -43,7 +48,7 @@ impl FromStr for Address {
     }
 }
 
-const FORMS: &str = "it does not begin with s3://, sftp:// or exec:";
+const FORMS: &str = "it does not begin with s3://, sftp://, exec: or /";
 const PASSWORD: &str = "a password cannot stand in it; name a file with credentials instead";
 
 fn s3(text: &str) -> Result<Address, &'static str> {
@@ -107,6 +112,7 @@ impl fmt::Display for Address {
                 write!(f, "sftp://{login}{port}{directory}")
             }
             Self::Program(path) => write!(f, "exec:{}", path.display()),
+            Self::Directory(path) => path.display().fmt(f),
         }
     }
 }
@@ -125,6 +131,7 @@ mod tests {
             ("sftp://host/~", "sftp://host/~"),
             ("sftp://host/", "sftp://host/"),
             ("exec:///usr/bin/store", "exec:/usr/bin/store"),
+            ("/srv//my backups/", "/srv/my backups"),
         ];
         for (text, expected) in cases {
             let address: Address = text.parse().unwrap();
@@ -140,7 +147,7 @@ mod tests {
         let texts = [
             "s3://id:hunter2@b/x",
             "sftp://me:hunter2@h/d",
-            "/srv",
+            "srv",
             "s3://",
             "s3://h:9000/b",
             "sftp://h",

@@ -54,6 +54,8 @@ pub enum StorageError {
         /// The address of a directory with the same name below the user's home directory, if there is one.
         in_home: Option<String>,
     },
+    #[error("the directory {0} does not exist")]
+    NoLocalDirectory(PathBuf),
     #[error("cannot log in at {login}: {path} {}", match fault {
         KeyFault::Passphrase => "has a passphrase",
         KeyFault::Public => "is a public key",
@@ -124,6 +126,7 @@ impl Explain for StorageError {
             | Self::Answer { .. }
             | Self::Sftp { .. }
             | Self::NoDirectory { .. }
+            | Self::NoLocalDirectory(_)
             | Self::Key { .. } => "backup.refused",
         })
     }
@@ -162,6 +165,7 @@ impl Explain for StorageError {
                  sftp://USER@HOST/~/DIRECTORY for one in the home directory"
                     .into()
             }
+            Self::NoLocalDirectory(_) => "mount its disk, or create the directory".into(),
             Self::Key { path, fault, .. } => {
                 let path = ShellWord::of(path);
                 match fault {

@@ -1,4 +1,4 @@
-//! Places that keep files away from a node: an S3 bucket, an SFTP server, or whatever a user's program reaches.
+//! Places that keep backups: a directory, an S3 bucket, an SFTP server, or whatever a user's program reaches.
 //!
 //! Files lie in folders, one level deep. A file is listed only once it is complete.
 
@@ -6,6 +6,7 @@
 
 mod address;
 mod comparison;
+mod directory;
 mod environment;
 mod error;
 mod program;
@@ -19,6 +20,7 @@ use host::{Host, HostError, Observe};
 
 pub use address::Address;
 use comparison::Comparison;
+use directory::{Directory, copy};
 use environment::Environment;
 pub use error::StorageError;
 use program::Program;
@@ -77,6 +79,7 @@ enum Kind {
     S3(Box<Bucket>),
     Sftp(Box<Server>),
     Program(Program),
+    Directory(Directory),
 }
 
 impl Object {
@@ -103,6 +106,7 @@ impl<'a> Target<'a> {
             Address::Program(path) => {
                 Kind::Program(Program { path: path.clone(), environment: Environment::of(host, access)? })
             }
+            Address::Directory(path) => Kind::Directory(Directory(path.clone())),
         };
         Ok(Self { host, kind, patience: PATIENCE })
     }
@@ -112,12 +116,30 @@ impl<'a> Target<'a> {
         Self { patience, ..self }
     }
 
+    /// Whether the target is a directory of this machine.
+    pub fn is_local(&self) -> bool {
+        matches!(self.kind, Kind::Directory(_))
+    }
+
+    /// The path of an object in a directory, where it can be read and written without a transfer.
+    pub fn local_file(&self, object: &Object) -> Option<PathBuf> {
+        let Kind::Directory(directory) = &self.kind else { return None };
+        Some(directory.file(object))
+    }
+
+    /// Creates a folder of a directory. Other targets create theirs with the first object.
+    pub fn create_folder(&self, folder: &str) -> Result<(), StorageError> {
+        let Kind::Directory(directory) = &self.kind else { return Ok(()) };
+        directory.create_folder(self.host, folder)
+    }
+
     /// The files in one folder, or in all, sorted.
     pub async fn list(&self, folder: Option<&str>) -> Result<Vec<Object>, StorageError> {
         let mut objects = match &self.kind {
             Kind::S3(bucket) => bucket.list(folder, self.patience).await?,
             Kind::Sftp(server) => server.list(self.host, folder, self.patience)?,
             Kind::Program(program) => program.list(self.host, self.patience)?,
+            Kind::Directory(directory) => directory.list(self.host, folder)?,
         };
         objects.retain(|object| folder.is_none_or(|folder| object.folder == folder));
         objects.sort();
@@ -146,7 +168,7 @@ impl<'a> Target<'a> {
                 tokio::time::timeout(limit, bucket.other_places(limit)).await.unwrap_or_default()
             }
             Kind::Sftp(server) => server.other_places(self.host, limit),
-            Kind::Program(_) => Vec::new(),
+            Kind::Program(_) | Kind::Directory(_) => Vec::new(),
         };
         places.iter().take(MOST_OTHER_PLACES).map(Address::to_string).collect()
     }
@@ -157,6 +179,10 @@ impl<'a> Target<'a> {
             Kind::S3(bucket) => bucket.put(self.host, object, file).await,
             Kind::Sftp(server) => server.put(self.host, object, file),
             Kind::Program(program) => program.transfer(self.host, "put", object, file),
+            Kind::Directory(directory) => {
+                self.create_folder(&object.folder)?;
+                copy(self.host, file, &directory.file(object))
+            }
         }
     }
 
@@ -167,6 +193,7 @@ impl<'a> Target<'a> {
             Kind::S3(bucket) => return bucket.get(host, object, file).await,
             Kind::Sftp(server) => server.get(host, object, &partial),
             Kind::Program(program) => program.transfer(host, "get", object, &partial),
+            Kind::Directory(directory) => copy(host, &directory.file(object), &partial),
         };
         let completed = fetched.and_then(|()| match host.info(&partial)?.map_or(0, |info| info.size) {
             size if size == object.size => {
@@ -191,6 +218,7 @@ impl<'a> Target<'a> {
             Kind::S3(bucket) => return bucket.holds(object, comparison).await,
             Kind::Sftp(server) => server.get(host, object, &fetched_file),
             Kind::Program(program) => program.transfer(host, "get", object, &fetched_file),
+            Kind::Directory(directory) => return Ok(comparison.equals(&directory.file(object))?),
         };
         let is_equal = fetched.and_then(|()| Ok(comparison.equals(&fetched_file)?));
         host.remove_file(&fetched_file)?;
@@ -212,6 +240,9 @@ impl<'a> Target<'a> {
             Kind::Program(program) => {
                 objects.iter().try_for_each(|object| program.delete(self.host, object))?
             }
+            Kind::Directory(directory) => objects
+                .iter()
+                .try_for_each(|object| self.host.remove_file(&directory.file(object)).map(drop))?,
         }
         Ok(deletion)
     }
@@ -222,6 +253,7 @@ impl<'a> Target<'a> {
             Kind::S3(bucket) => bucket.sweep(folder, is_abandoned).await,
             Kind::Sftp(server) => server.sweep(self.host, folder, is_abandoned),
             Kind::Program(_) => Ok(()),
+            Kind::Directory(directory) => Ok(directory.sweep(self.host, folder, is_abandoned)?),
         }
     }
 }
