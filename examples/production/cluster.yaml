@@ -18,7 +18,6 @@ backup:
   key: backup.key
   every: 6h
   keep: 28
-  drillEvery: 24h
 
 hosts:
 - {name: cp1, role: control-plane, zone: a, ssh: {address: 10.0.0.11}}

@@ -1,7 +1,8 @@
-//! Carries out the steps for `files`, `httpProxy`, `registries`, `hardened`, `backup` and `encryption`.
+//! Carries out the steps for `files`, `httpProxy`, `registries`, `hardened`, `backup`, `localBackups` and `encryption`.
 
 use std::collections::BTreeMap;
 
+use lifecycle::backup::requests::SetLocalBackups;
 use lifecycle::backup::{Ownership, Settings};
 use lifecycle::sandbox::Verdict;
 use lifecycle::settings::features::requests::{
@@ -52,6 +53,8 @@ impl Fleet<'_> {
             }
             (Action::SetRegistries, Some(files), ..) => node.query(&SetRegistries(files)),
             (Action::PlaceFiles, _, Some(files), _) => node.query(&PlaceApiServerFiles(files)),
+            (Action::StartLocalBackups, ..) => node.query(&SetLocalBackups(true)),
+            (Action::StopLocalBackups, ..) => node.query(&SetLocalBackups(false)),
             (Action::Harden, ..) => node.query(&HardenHost),
             (Action::Encrypt, .., Some(wanted)) => {
                 self.change_keys(node, &wanted.words(), &|_, event| (site.event)(event)).map(drop)
@@ -99,7 +102,7 @@ impl Fleet<'_> {
             files.into_iter().filter_map(|(flag, path)| Some(format!("--{flag}={}", path?.display())));
         let mut flags =
             vec![format!("--to={}", place.to), format!("--every={every_seconds}s"), format!("--keep={keep}")];
-        flags.extend(files.chain(drill_every_seconds.map(|seconds| format!("--drill-every={seconds}s"))));
+        flags.extend(files.chain([format!("--drill-every={}s", drill_every_seconds.unwrap_or_default())]));
         flags.extend((ownership == Ownership::TakeOver).then(|| "--take-over".into()));
         flags.extend(may_change_key.then(|| "--yes".into()));
         site.operate(

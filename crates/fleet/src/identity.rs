@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
-use host::{FileKind, ShellWord};
+use host::{Diagnostic, FileKind, Secret, ShellWord};
 use kubeadm::{Context, Event};
+use lifecycle::backup::requests::ReadBackupKey;
 
 use crate::FleetError;
+use crate::backup_key::save_beside;
 use crate::file::{CA, ClusterFile, NEW_UIDS, UID};
 use crate::hosts::Fleet;
 use crate::plan::other_cluster;
@@ -29,7 +31,8 @@ enum Edited {
 }
 
 impl FileIdentity<'_> {
-    /// Writes the hash of the CA of a member's cluster into the file, and the UID if the file has backups.
+    /// Writes the hash of the CA of a member's cluster into the file, and the UID if the file has backups. Otherwise, the key of the
+    /// default backups goes beside the file.
     pub fn follow(&self, fleet: &Fleet<'_>, member: &str) {
         let file = fleet.file;
         if let Some(hash) = fleet.authority(member).filter(|hash| file.ca_cert_hash.as_ref() != Some(hash)) {
@@ -38,6 +41,31 @@ impl FileIdentity<'_> {
         if let Some(uid) = file.backup.as_ref().and_then(|_| fleet.cluster_uid(member)) {
             self.keep_uid(file, &uid);
         }
+        if file.backup.is_none()
+            && file.local_backups != Some(false)
+            && let Err(reason) = self.keep_backup_key(fleet, member)
+        {
+            self.context.tell(Event::warning(format!(
+                "the key of the backups is only on the nodes: {}",
+                reason.one_line()
+            )));
+        }
+    }
+
+    fn keep_backup_key(&self, fleet: &Fleet<'_>, member: &str) -> Result<(), Box<Diagnostic>> {
+        let answer = fleet.connections.get(member).map(|node| node.query(&ReadBackupKey)).transpose();
+        let Some(text) = answer.map_err(|e| Diagnostic::of(&e))?.flatten().map(Secret::new) else {
+            return Ok(());
+        };
+        if let Some(path) =
+            save_beside(self.context.host, self.path, &text).map_err(|e| Diagnostic::of(&e))?
+        {
+            (self.on_note)(&format!(
+                "{} has the key of this cluster's backups; keep a copy, but not in Git",
+                path.display()
+            ));
+        }
+        Ok(())
     }
 
     /// Writes the hash of the cluster's CA into the file.

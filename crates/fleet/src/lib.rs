@@ -16,6 +16,8 @@ pub mod advice;
 pub mod agent;
 mod api_access;
 pub mod apply;
+mod backup_key;
+pub mod backups;
 mod banner;
 pub mod batches;
 pub mod belonging;

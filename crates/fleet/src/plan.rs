@@ -2,6 +2,7 @@
 
 mod backup_key;
 mod backups;
+mod bundles;
 mod changes;
 mod features;
 mod manifests;
@@ -300,8 +301,7 @@ pub fn member<'f>(file: &'f ClusterFile, hosts: &BTreeMap<String, (HostFacts, i6
 pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let view = View::of(file, seen);
     let of_cluster = view.member.map(|member| Consequences::of_cluster(file, seen, member));
-    let (Consequences { mut steps, mut notes }, remembered) =
-        of_cluster.unwrap_or_else(|| (Consequences::of_new_cluster(file), BTreeMap::new()));
+    let (Consequences { mut steps, mut notes }, remembered) = of_cluster.unwrap_or_default();
     let mut faults = twins(&seen.hosts);
     for host in &file.hosts {
         let mut say = |message| {
@@ -431,7 +431,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         remembered,
         hosts: seen.hosts.iter().map(|(name, (found, _))| Basis::of(name, found)).collect(),
     };
-    plan.mind_backups(file, seen).mind_backup_key(file, seen)
+    plan.mind_bundles(file, seen).mind_backups(file, seen).mind_backup_key(file, seen)
 }
 
 /// Finds hosts that share an identity, as cloned machines do. A cluster would take them for one machine.

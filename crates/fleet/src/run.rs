@@ -111,6 +111,8 @@ impl Fleet<'_> {
         };
         run.check_earlier_changes();
         run.begin();
+        // This precedes the steps that would take a backup, or schedule them.
+        run.each(Action::StopLocalBackups, PARALLEL_STEPS);
         run.cautiously(Action::SetHttpProxy);
         run.each(Action::Prepare, PARALLEL_STEPS);
         run.each(Action::InstallPackages, PARALLEL_STEPS);
@@ -146,6 +148,7 @@ impl Fleet<'_> {
         run.all(&run.order.plan.removals(Action::FinishRemoval), 1);
         run.each(Action::RenewCertificates, PARALLEL_STEPS);
         run.each(Action::LeaveCertificates, PARALLEL_STEPS);
+        run.each(Action::StartLocalBackups, 1);
         run.each(Action::ScheduleBackups, 1);
         run.each(Action::StartUnits, PARALLEL_STEPS);
         run.all(&run.order.plan.steps_at(Action::ApplyManifests), 1);

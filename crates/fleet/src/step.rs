@@ -155,6 +155,10 @@ pub enum Action {
     LeaveCertificates,
     /// Installs the timers that send copies away, once a copy has been read back.
     ScheduleBackups,
+    /// Gives a control-plane node the default schedule of local backups.
+    StartLocalBackups,
+    /// Turns the local backups of a control-plane node off.
+    StopLocalBackups,
     /// Enables and starts Kubewright's timers and services that somebody has stopped or disabled.
     StartUnits,
     /// Applies one entry of the field `manifests`, and waits for its objects.
@@ -205,7 +209,7 @@ impl Action {
         matches!(self, Self::SetHttpProxy | Self::DownloadUpgrade | Self::CheckRuntime | Self::UpgradeRuntime)
     }
 
-    /// Whether the action is for `httpProxy`, `registries`, `files`, `hardened`, `encryption` or `backup`.
+    /// Whether the action is for `httpProxy`, `registries`, `files`, `hardened`, `encryption` or backups.
     pub fn is_of_feature(self) -> bool {
         matches!(
             self,
@@ -215,6 +219,8 @@ impl Action {
                 | Self::Harden
                 | Self::Encrypt
                 | Self::ScheduleBackups
+                | Self::StartLocalBackups
+                | Self::StopLocalBackups
         )
     }
 
@@ -278,6 +284,8 @@ impl Action {
             Self::ForgetLost => "forget-lost",
             Self::Encrypt => "encrypt",
             Self::ScheduleBackups => "schedule-backups",
+            Self::StartLocalBackups => "start-local-backups",
+            Self::StopLocalBackups => "stop-local-backups",
             Self::StartUnits => "start-units",
             Self::Maintain => "maintain",
         }
@@ -341,6 +349,8 @@ impl fmt::Display for Action {
             Self::ForgetLost => "remove lost nodes",
             Self::Encrypt => "encrypt Secrets in etcd",
             Self::ScheduleBackups => "send backups",
+            Self::StartLocalBackups => "keep local backups",
+            Self::StopLocalBackups => "keep no local backups",
             Self::StartUnits => "enable and start timers and services",
             Self::Maintain => "drain and patch",
         })

@@ -10,7 +10,7 @@ use kubeadm::observed::etcd::access;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::situation::Operation;
 use kubeadm::upgrade::{Preview, PreviewRequest, UpgradeError, preview};
-use pki::CertificateKey;
+use pki::{AgeIdentity, BackupKey};
 
 use crate::etcd::snapshot::{Kept, sealed};
 use crate::sandbox::{Census, Data, Sandbox, Trial, Verdict};
@@ -33,16 +33,13 @@ async fn with_data(context: Context<'_>, next: &Preview) -> Result<Census, Verdi
         run(&sandbox, host, next, Vec::new(), None).await?;
     }
     // Only this process knows the key, so what a killed run leaves cannot be read.
-    let key = CertificateKey::generate().map_err(|e| Verdict::NotRun(e.to_string()))?;
+    let key_text =
+        Secret::new(AgeIdentity::generate().map_err(|e| Verdict::NotRun(e.to_string()))?.to_string());
+    let key = BackupKey::parse(key_text.expose()).map_err(|e| Verdict::NotRun(e.to_string()))?;
     let (file, member) = (sandbox.file("snapshot.db"), EtcdMemberHost::observe_any(host)?);
-    let taken =
-        take(host, &client, &file, Form::Encrypted(&key), member.as_ref().map(|it| it.directory.as_path()))
-            .await;
-    let data = Data {
-        file: &file,
-        key: &Secret::new(key.expose_hex().to_string()),
-        size: taken.map_err(Verdict::not_run)?.size,
-    };
+    let form = Form::Archive(key.identity(), &[], context.clock.now());
+    let taken = take(host, &client, &file, form, member.as_ref().map(|it| it.directory.as_path())).await;
+    let data = Data { file: &file, key: &key_text, size: taken.map_err(Verdict::not_run)?.size };
     let mut census = run(&sandbox, host, next, Vec::new(), Some(data)).await?;
     if next.etcd.is_none() {
         census

@@ -15,6 +15,7 @@ use host::failed_reads::AfterFailedRead::{Continue, Stop};
 use host::files::FileSpec;
 use host::{Diagnostic, Explain, Observe};
 use kubeadm::certs::{self, CertsRequest, Components, Issuer, RenewRequest, Selection};
+use kubeadm::context::backup_first::without_backup;
 use kubeadm::init::{self, InitRequest};
 use kubeadm::reset::{self, ResetRequest};
 use kubeadm::situation::{Operation, Permit};
@@ -24,7 +25,6 @@ use kubeadm::testbed::{Testbed, stored};
 use kubeadm::upgrade::{self, CommonRequest, Edits, Scope, Switches, UpgradeRequest};
 use kubeadm::{CalledAs, Context, join};
 use lifecycle::endpoint::proxy::{self, ProxyRequest};
-use lifecycle::etcd::snapshot::schedule;
 use lifecycle::machine::prepare;
 use lifecycle::settings::features;
 use machines::{CONFIG, control_plane, empty, in_cluster, init_phase};
@@ -101,7 +101,7 @@ fn upgrade() {
                 words: Vec::new(),
                 answers: &mut io::empty(),
             };
-            described(upgrade::upgrade(context, &mut request).await)
+            described(upgrade::upgrade(context, &mut request, without_backup()).await)
         });
     }
 }
@@ -157,10 +157,7 @@ fn node_unprepare() {
 fn the_end_of_backups() {
     let mut machine = empty();
     machine.file("/var/lib/kubewright/backup/key-0123456789abcdef", "key");
-    fail_each_read(&machine, Continue, async |context| described(schedule::end(context)));
-    fail_each_read(&machine, Continue, async |context| {
-        described(lifecycle::backup::end(context, false).await)
-    });
+    fail_each_read(&machine, Continue, async |context| described(lifecycle::backup::end(context).await));
 }
 
 /// An operation that takes a file for absent if it cannot be read, and writes it.

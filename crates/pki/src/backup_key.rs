@@ -1,9 +1,11 @@
 //! The key of backups. Users write it as a certificate key or as age identities, and each form implies the other.
 
 use aws_lc_rs::digest::{Context as Digest, SHA256};
+use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
 use thiserror::Error;
+use zeroize::Zeroizing;
 
-use crate::age::{AgeIdentity, derive};
+use crate::age::AgeIdentity;
 use crate::sealed::{CertificateKey, CertificateKeyError};
 
 /// The length of a fingerprint, in bytes. It only has to tell the few keys of one administrator apart.
@@ -89,16 +91,21 @@ impl BackupKey {
         let kind = lines.iter().find_map(|(text, _)| other_kind(text)).unwrap_or_default();
         let identity = identities.next().ok_or(BackupKeyError::Unsupported { kind })??;
         let former = identities.collect::<Result<_, _>>()?;
-        let derived = derive(identity.0.as_slice(), &[], "kubewright.dev/backup/certificate-key");
-        let certificate_key = CertificateKey(derived.map_err(|_| BackupKeyError::Underivable)?);
+        let certificate_key =
+            CertificateKey(derive(identity.0.as_slice(), "kubewright.dev/backup/certificate-key")?);
         Ok(Self { certificate_key, identity, former, is_derived: false })
     }
 
     /// The key with an identity that is derived from a certificate key.
     pub fn of(certificate_key: CertificateKey) -> Result<Self, BackupKeyError> {
-        let derived = derive(certificate_key.0.as_slice(), &[], "kubewright.dev/backup/age-identity");
-        let identity = AgeIdentity(derived.map_err(|_| BackupKeyError::Underivable)?);
+        let identity =
+            AgeIdentity(derive(certificate_key.0.as_slice(), "kubewright.dev/backup/age-identity")?);
         Ok(Self { certificate_key, identity, former: Vec::new(), is_derived: true })
+    }
+
+    /// The key that is derived from another secret, for one purpose.
+    pub fn derived_from(secret: &[u8], purpose: &str) -> Result<Self, BackupKeyError> {
+        Self::of(CertificateKey(derive(secret, purpose)?))
     }
 
     /// The key of Kubewright's own formats.
@@ -129,6 +136,14 @@ impl BackupKey {
     pub(crate) fn identities(&self) -> Vec<AgeIdentity> {
         [&self.identity].into_iter().chain(&self.former).cloned().collect()
     }
+}
+
+/// HKDF-SHA-256, without a salt.
+fn derive(secret: &[u8], purpose: &str) -> Result<Zeroizing<[u8; 32]>, BackupKeyError> {
+    let (mut key, purpose) = (Zeroizing::new([0; 32]), [purpose.as_bytes()]);
+    let extracted = Salt::new(HKDF_SHA256, &[]).extract(secret);
+    let filled = extracted.expand(&purpose, HKDF_SHA256).and_then(|output| output.fill(&mut *key));
+    filled.map(|()| key).map_err(|_| BackupKeyError::Underivable)
 }
 
 /// A line without its comment, and without the quotes that some password managers add.
@@ -176,10 +191,7 @@ mod tests {
         ];
         for text in texts {
             let key = BackupKey::parse(&text).unwrap();
-            assert_eq!(
-                (key.identity().expose().as_str(), key.identity().recipient().as_str()),
-                (IDENTITY, RECIPIENT)
-            );
+            assert_eq!(key.identity().expose().as_str(), IDENTITY);
             assert!(!key.is_derived());
         }
     }

@@ -10,7 +10,7 @@
 //!   [`CertificateRequest`], trusted after [`verify_chain`] and [`Certificate::check_host_name`].
 //! - Replacing a CA: [`issue_bridge`], [`reissue`].
 //! - Joining: [`BootstrapToken`], [`jws`], [`CertificateKey`].
-//! - Encrypted files of any size: [`StreamSealer`], [`StreamOpener`], [`BackupKey`].
+//! - Encrypted files of any size: [`BackupKey`], [`AgeIdentity`], [`SealedReader`].
 //! - The keys of package repositories: [`OpenPgpKey`].
 //!
 //! Errors use kubeadm's wording. Where that is vague, the error's cause says more.
@@ -57,7 +57,7 @@ mod usage;
 mod validity;
 mod verify;
 
-pub use age::AgeIdentity;
+pub use self::age::{AGE_MAGIC, AgeIdentity, AgeReader, AgeWriter};
 pub use backup_key::{BackupKey, BackupKeyError};
 pub use certificate::{Certificate, CertificateError, MalformedCertificate};
 pub use constraints::ConstraintError;
@@ -82,7 +82,7 @@ pub use request::{CertificateRequest, RequestError};
 pub use sealed::{CertificateKey, CertificateKeyError, SealError};
 pub use serial::SerialNumber;
 pub use signature::{Hash, SignatureAlgorithm, SignatureError};
-pub use stream::{StreamError, StreamOpener, StreamSealer};
+pub use stream::{SEALED_MAGIC, SealedReader, StreamError, seek_offset};
 pub use token::{BootstrapToken, InvalidToken};
 pub use usage::{ExtendedUsage, KeyUsage};
 pub use validity::{PeriodError, Validity};

@@ -38,7 +38,8 @@ serve! {
         ConfirmClusterLock, InviteHost, WithdrawInvitation, ForgetLostNodes, ListenOnPorts, ProbeTargets,
         PrepareUpload, StartUnits,
     ],
-    lifecycle::backup::requests => [ObserveClusterUid, ListWaitingBackups],
+    lifecycle::backup::requests => [ObserveClusterUid, ListWaitingBackups, SetLocalBackups, ReadBackupKey, TakeBackupBefore, ListLocalBackups,
+        ReadLocalBackup, ReadLocalBackupKey],
     lifecycle::drift::requests => [ListDrift, RecordRunStart, RecordBaseline, ResolveDrift],
     lifecycle::encryption::requests => [CompareEncryption, PlaceFirstKey],
     lifecycle::etcd::requests => [

@@ -1,15 +1,10 @@
 //! The features of a running cluster, as fields of a new cluster file.
 
-use std::time::Duration;
-
 use cluster::api::schema::GoDuration;
 use kubeadm::context::http_proxy::STORED;
 use lifecycle::encryption::ProviderChoice;
 use lifecycle::settings::features::FoundFeatures;
 use serde_json::json;
-
-/// The time between two drills in a new file, if the cluster has none yet.
-const USUAL_DRILL_INTERVAL: Duration = Duration::from_hours(24);
 
 /// Returns the lines for the file, and notes on what it cannot take over. Secrets stay on the host.
 pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
@@ -24,7 +19,8 @@ pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
             ("trust", settings.place.trust.as_ref()),
         ];
         let named = || named.iter().filter_map(|(field, path)| Some((field, (*path)?)));
-        let drills = GoDuration::from(settings.drill_every().unwrap_or(USUAL_DRILL_INTERVAL));
+        let drills =
+            GoDuration::from(settings.drill_every().unwrap_or(lifecycle::backup::DEFAULT_DRILL_INTERVAL));
         let fields: String = named().map(|(field, _)| format!(", {field}: backup.{field}")).collect();
         let (to, every) = (json!(settings.place.to), GoDuration::from(settings.every()));
         lines.push(format!(

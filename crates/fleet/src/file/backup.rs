@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster::api::schema::GoDuration;
 use host::diagnostic::Fault;
 use host::{Diagnostic, Host};
-use lifecycle::backup::{Place, Settings};
+use lifecycle::backup::{DEFAULT_DRILL_INTERVAL, Location, Place, Settings};
 use lifecycle::settings::features::BackupOrder;
 use pki::BackupKey;
 use serde::{Deserialize, Deserializer, de};
@@ -26,7 +26,7 @@ const HELP_FOR_EXISTING_CLUSTER: &str = "get the files from whoever has set up t
 described! {
     /// Remote backups of the cluster.
     pub struct Backup {
-        /// Where the backups go: s3://BUCKET/FOLDER, sftp://USER@HOST/DIRECTORY, or exec:PROGRAM.
+        /// Where the backups go: s3://BUCKET/FOLDER, sftp://USER@HOST/DIRECTORY, exec:PROGRAM, or a directory of each control-plane node.
         #[changes(PerHost, "Backups at the former place stay.")]
         pub to: String,
         /// The file with the key that encrypts them, from `age-keygen` or `kubewright certs certificate-key`.
@@ -48,7 +48,7 @@ described! {
         #[changes(PerHost)]
         #[serde(default)]
         pub keep: Option<u16>,
-        /// The time between two drills, which start the newest backup in a sandbox. By default, there are none.
+        /// The time between two drills, which start the newest backup in a sandbox. By default, 24h for a remote target; 0s turns them off.
         #[changes(PerHost)]
         #[serde(default, deserialize_with = "interval")]
         pub drill_every: Option<GoDuration>,
@@ -63,6 +63,11 @@ fn interval<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<GoDurat
 }
 
 impl Backup {
+    /// Whether the target is a directory of the nodes.
+    pub fn is_local(&self) -> bool {
+        Location::of(&self.to) == Location::Local
+    }
+
     /// Returns the faults, each with the name of its field.
     pub(super) fn faults(&self) -> Vec<(&'static str, String)> {
         let mut faults = Vec::new();
@@ -77,15 +82,13 @@ impl Backup {
                     "a program gets neither credentials nor trust; it has to find its own".into(),
                 ));
             }
+            Ok(Address::Directory(_)) if self.credentials.is_some() || self.trust.is_some() => {
+                faults.push(("to", "a directory needs neither credentials nor trust".into()));
+            }
             Ok(_) => {}
         }
-        for (field, interval) in [("every", self.every), ("drillEvery", self.drill_every)] {
-            faults.extend(
-                interval
-                    .filter(|it| it.or_zero().as_secs() == 0)
-                    .map(|_| (field, "it must be at least one second".into())),
-            );
-        }
+        let is_too_short = self.every.is_some_and(|it| it.or_zero().as_secs() == 0);
+        faults.extend(is_too_short.then(|| ("every", "it must be at least one second".into())));
         faults.extend((self.keep == Some(0)).then(|| ("keep", "it must be at least 1".into())));
         faults
     }
@@ -143,12 +146,16 @@ impl Backup {
     pub fn settings(&self) -> Settings {
         let path = |file: &Option<NamedFile>| file.as_ref().map(|file| file.path.clone());
         let to = self.to.parse().map_or_else(|_| self.to.clone(), |address: Address| address.to_string());
+        let drills = self
+            .drill_every
+            .map(GoDuration::or_zero)
+            .or((!self.is_local()).then_some(DEFAULT_DRILL_INTERVAL));
         Settings {
             place: Place { to, credentials: path(&self.credentials), trust: path(&self.trust) },
             key: self.key.path.clone(),
             every_seconds: self.every.map_or(USUAL_INTERVAL, GoDuration::or_zero).as_secs(),
             keep: self.keep.unwrap_or(USUAL_NUMBER).into(),
-            drill_every_seconds: self.drill_every.map(|it| it.or_zero().as_secs()),
+            drill_every_seconds: drills.map(|it| it.as_secs()).filter(|seconds| *seconds > 0),
         }
     }
 

@@ -27,11 +27,18 @@ pub struct Bundle {
     pub path: PathBuf,
     /// The summary of the manifest, or why it cannot be read. An unreadable bundle is an error only if a host needs it.
     pub contents: Result<BundleContents, String>,
+    /// Whether this machine has no such file.
+    pub is_missing: bool,
 }
 
 impl From<String> for Bundle {
     fn from(name: String) -> Self {
-        Self { path: name.clone().into(), contents: Err(format!("{name} has not been read")), name }
+        Self {
+            path: name.clone().into(),
+            contents: Err(format!("{name} has not been read")),
+            name,
+            is_missing: true,
+        }
     }
 }
 
@@ -85,6 +92,7 @@ impl ClusterFile {
     pub fn read_bundles(&mut self, path: &Path, host: &dyn Observe) -> Result<(), FleetError> {
         for bundle in self.bundle.0.iter_mut().chain(&mut self.upgrade_through) {
             bundle.path = path.parent().unwrap_or(Path::new(".")).join(&bundle.name);
+            bundle.is_missing = matches!(host.canonical(&bundle.path), Ok(None));
             let read = manifest(host, &bundle.path);
             bundle.contents = read.map(Into::into).map_err(|e| Diagnostic::of(&e).one_line());
         }

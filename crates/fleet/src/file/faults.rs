@@ -100,6 +100,9 @@ impl ClusterFile {
         for (name, message) in self.backup.iter().flat_map(Backup::faults) {
             say(&["backup", name], message);
         }
+        if self.local_backups == Some(false) && self.backup.as_ref().is_some_and(Backup::is_local) {
+            say(&["localBackups"], "it turns off the backups that backup.to wants in a directory".into());
+        }
         if let Some(message) = self.encryption.as_ref().and_then(Encryption::fault) {
             say(&["encryption"], message.into());
         }

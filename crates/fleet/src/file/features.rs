@@ -238,6 +238,8 @@ impl ClusterFile {
             files: is_control_plane.then(|| self.api_server_files()).flatten(),
             registries: self.registries.as_ref().map(|it| it.rendered.clone()),
             backups: self.backup.as_ref().filter(|_| is_control_plane).map(Backup::order),
+            local_backups: (is_control_plane && !self.backup.as_ref().is_some_and(Backup::is_local))
+                .then_some(self.local_backups.unwrap_or(true)),
             http_proxy: self.http_proxy_setting(),
         }
     }

@@ -159,6 +159,10 @@ described! {
         #[changes(ByField, "If you delete the field, the nodes keep sending backups; `etcd snapshot unschedule` stops them.")]
         #[serde(default)]
         pub backup: Option<Backup>,
+        /// Whether each control-plane node keeps backups on its own disk: the newest five, one every twelve hours. By default, true.
+        #[changes(PerHost, "The schedule begins or ends. Existing backups stay.")]
+        #[serde(default)]
+        pub local_backups: Option<bool>,
         /// The HTTP proxy through which containerd, the package manager, and the downloads and timers of Kubewright reach the internet.
         #[changes(ByField, "containerd restarts, and Pods keep running. If you delete the field, the proxy stays on the hosts.")]
         #[serde(default)]

@@ -1,6 +1,7 @@
 //! Carries out moves: first on the control-plane nodes that are down, then on the others, one at a time, and last on the workers.
 
 use host::parallel::in_parallel;
+use lifecycle::backup::Irreversible;
 use lifecycle::readdress::PeerUrls;
 use lifecycle::readdress::requests::{
     BeginMove, CheckMoveOutage, EndMove, FinishMove, SetDetours, SwitchAddresses, SwitchWithoutWaiting,
@@ -38,6 +39,9 @@ impl Fleet<'_> {
             .filter(|(host, plan)| down.is_empty() && moves.has_control_plane(host) && !plan.has_moved())
         {
             self.order(host, &CheckMoveOutage(plan.clone()))?;
+        }
+        if let Some(host) = control_planes.last() {
+            self.back_up_before(host, Irreversible::Move, on_event)?;
         }
         let begin = |host: &&str| {
             on_event(host, HostEvent::Begun(Action::Readdress));

@@ -48,12 +48,6 @@ impl Note {
     }
 }
 
-fn unreadable_bundle(message: String, version: &str) -> Note {
-    let help =
-        format!("correct its name, or create it: kubewright bundle create --kubernetes-version {version}");
-    Note::new(None, "bundle", message, help)
-}
-
 /// The steps and notes that result from changed fields.
 #[derive(Debug, Default)]
 pub(super) struct Consequences {
@@ -209,16 +203,6 @@ impl Consequences {
         (this, fields)
     }
 
-    /// Notes the bundles that cannot be read, before there is a cluster.
-    pub(super) fn of_new_cluster(file: &ClusterFile) -> Self {
-        let mut this = Self::default();
-        for reason in file.bundle.0.iter().filter_map(|bundle| bundle.contents.as_ref().err()) {
-            this.notes
-                .push(unreadable_bundle(format!("cannot be installed: {reason}"), &file.kubernetes_version));
-        }
-        this
-    }
-
     /// Plans for the sizes of add-ons, with the step running on `host`. `planned` are all other steps.
     pub(super) fn of_addons(
         file: &ClusterFile,
@@ -252,26 +236,12 @@ impl Consequences {
     }
 
     fn bundle_file(&mut self, bundle: &Bundle, version: &str) {
-        match &bundle.contents {
-            Err(reason) => {
-                // A checkout of the file usually lacks the bundle, which only new nodes and upgrades need.
-                self.notes.push(
-                    unreadable_bundle(format!("is not compared with the nodes: {reason}"), version).advice(),
-                );
-            }
-            Ok(contents) if contents.version != version => {
-                let message = format!(
-                    "is not installed: {} has Kubernetes {}, not {version}",
-                    bundle.name, contents.version
-                );
-                self.note(
-                    None,
-                    "bundle",
-                    message,
-                    "to upgrade the cluster, change kubernetesVersion as well",
-                );
-            }
-            _ => {}
+        if let Some(contents) = bundle.contents.as_ref().ok().filter(|it| it.version != version) {
+            let message = format!(
+                "is not installed: {} has Kubernetes {}, not {version}",
+                bundle.name, contents.version
+            );
+            self.note(None, "bundle", message, "to upgrade the cluster, change kubernetesVersion as well");
         }
     }
 

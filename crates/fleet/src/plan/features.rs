@@ -11,7 +11,7 @@ use crate::drift::Kind;
 use crate::file::{ClusterFile, Encryption, HostSpec};
 
 impl Consequences {
-    /// For a host that becomes a node. `init` and `join` harden it themselves.
+    /// For a host that becomes a node. `init` and `join` harden it, and start its local backups, themselves.
     pub(super) fn of_newcomer(file: &ClusterFile, host: &HostSpec) -> Self {
         let wanted = file.features(host);
         let actions = [
@@ -19,6 +19,7 @@ impl Consequences {
             (wanted.registries.is_some(), Action::SetRegistries),
             (wanted.files.is_some(), Action::PlaceFiles),
             (wanted.backups.is_some(), Action::ScheduleBackups),
+            (wanted.local_backups == Some(false), Action::StopLocalBackups),
         ];
         let steps = actions
             .into_iter()
@@ -47,6 +48,10 @@ impl Consequences {
         this.step(host, Action::PlaceFiles, Kind::File, &changes.files);
         this.steps.extend(changes.needs_hardening.then(|| Step::new(&host.name, Action::Harden)));
         this.step(host, Action::ScheduleBackups, Kind::Setting, &changes.backups);
+        let local = changes
+            .local_backups
+            .map(|on| if on { Action::StartLocalBackups } else { Action::StopLocalBackups });
+        this.steps.extend(local.map(|action| Step::new(&host.name, action)));
         if changes.ignores_registries {
             let message = "are for containerd, and this node has another runtime".into();
             this.advise(Some(host), "registries", message, "give that runtime its mirrors yourself");

@@ -417,6 +417,10 @@ pub enum Difference {
     /// - kubewright: lets the proxy of the node run this release
     /// - why: otherwise the proxy would keep running the old program
     RenewsProxy,
+    /// - kubeadm: takes no backups
+    /// - kubewright: a new control-plane node keeps local backups, and `upgrade apply` takes a backup first
+    /// - why: otherwise a deleted namespace or a bad upgrade could not be taken back
+    KeepsBackups,
     /// - kubeadm: `upgrade node` ends with the output of its last phase
     /// - kubewright: it ends with a line that reports success
     /// - why: you see when you can continue with the next node

@@ -1,5 +1,6 @@
 //! What every operation is given besides its request.
 
+pub mod backup_first;
 pub mod difference;
 pub(crate) mod environment_file;
 pub mod event;

@@ -211,13 +211,33 @@ notes! {
         at_reset: AtReset::Removed,
         work: None,
     },
-    /// The schedule of this node's backups.
+    /// The schedule of this node's remote backups.
     BackupSchedule => Row {
         directory: Directory::State,
         name: "backup/settings.json",
         format: Format::IndentedJson,
         damage: Damage::Fails,
         reason: "backups must not end unnoticed; a new schedule replaces the file",
+        at_reset: AtReset::Removed,
+        work: None,
+    },
+    /// The schedule of this node's local backups.
+    LocalBackupSchedule => Row {
+        directory: Directory::State,
+        name: "backup/local.json",
+        format: Format::IndentedJson,
+        damage: Damage::Fails,
+        reason: "backups must not end unnoticed; a new schedule replaces the file",
+        at_reset: AtReset::Removed,
+        work: None,
+    },
+    /// The mark of a node whose administrator has turned local backups off.
+    LocalBackupsOff => Row {
+        directory: Directory::State,
+        name: "backup/local-off",
+        format: Format::Bytes,
+        damage: Damage::StillHolds,
+        reason: "only its existence counts",
         at_reset: AtReset::Removed,
         work: None,
     },
@@ -251,13 +271,13 @@ notes! {
         at_reset: AtReset::Removed,
         work: None,
     },
-    /// Which cluster each scheduled snapshot belongs to.
+    /// The user's directories whose snapshots or backups may need a key of this node, each with its cluster.
     SnapshotOwners => Row {
         directory: Directory::State,
         name: "snapshots.json",
         format: Format::Json,
         damage: Damage::CountsAsNone,
-        reason: "the snapshots are read again",
+        reason: "a reset then names no directory",
         at_reset: AtReset::Stays,
         work: None,
     },

@@ -5,7 +5,9 @@ use tokio::time::timeout;
 
 use super::warning;
 use crate::Context;
-use crate::situation::{BackupSituation, ClusterBackups, SERVER_TIMEOUT, administrator, responding_server};
+use crate::situation::{
+    BackupPolicy, BackupSituation, ClusterBackups, SERVER_TIMEOUT, administrator, responding_server,
+};
 
 /// A node that is about to lose its schedule.
 pub(super) struct LeavingSender {
@@ -17,8 +19,13 @@ pub(super) struct LeavingSender {
 impl LeavingSender {
     /// Warns that the backups of this node end, before the user is asked. Returns `None` if it sends none.
     pub async fn announce(context: Context<'_>) -> Option<Self> {
-        // Keys may have outlived their schedule.
-        let kept = BackupSituation::kept_keys(context).unwrap_or_default();
+        let BackupSituation { own, local, .. } = BackupSituation::on_host(context);
+        // Keys may have outlived their schedule. `Copies` speaks of the key that only local backups have.
+        let mut kept = BackupSituation::kept_keys(context).unwrap_or_default();
+        let is_used_by = |policy: &Option<BackupPolicy>, key: &String| {
+            policy.as_ref().is_some_and(|policy| policy.key_fingerprint.as_ref() == Some(key))
+        };
+        kept.retain(|key| is_used_by(&own, key) || !is_used_by(&local, key));
         if !kept.is_empty() {
             let message = format!(
                 "Deleting this node's copies of the keys of backups; make sure that you have these: {}",
@@ -26,7 +33,7 @@ impl LeavingSender {
             );
             context.tell(warning("kubewright:0", message).into());
         }
-        let own = BackupSituation::on_host(context).own?;
+        let own = own?;
         let situation =
             BackupSituation::observe(context, responding_server(context.host).await.as_ref()).await;
         let others: Vec<&str> = situation.other_senders().map(|(name, _)| name.as_str()).collect();

@@ -1,6 +1,7 @@
 //! Finds the copies of etcd's data and of keys that other commands have left on a host. They would still open the cluster that
 //! the host has left.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use cluster::artifacts::kubeconfig::Kubeconfig;
@@ -19,20 +20,16 @@ use crate::actions::etcd::member_host::own_copies;
 use crate::actions::host::former_copy;
 use crate::actions::host::kept_file::{KEPT_BY_FIXES, KEPT_BY_PHASES, KEPT_BY_REVERTS};
 use crate::certs::copies::in_homes;
-use crate::notes::Note;
+use crate::notes::{Note, NoteError};
+use crate::observed::encryption::{FORMER_KEYS, KEY_NAME_PREFIX, Provider, key_files, providers_by_resource};
+use crate::observed::this_node;
 use crate::plan::Fold;
 use crate::situation::{Feature, names};
 use crate::upgrade::kept_copies;
 
 /// What runs leave in the state directory, and nothing needs without the node. Manifests and patches can have passwords.
-const WORKING_FILES: [&str; 6] = [
-    names::KEYLESS_SNAPSHOTS,
-    KEPT_BY_PHASES,
-    names::SANDBOX,
-    "fleet/patches",
-    "fleet/copy.key",
-    "fleet/copy.tar.age",
-];
+const WORKING_FILES: [&str; 5] =
+    [KEPT_BY_PHASES, names::SANDBOX, "fleet/patches", "fleet/copy.key", "fleet/copy.tar.age"];
 /// Texts that show a key in a file that was replaced.
 const SIGNS_OF_KEYS: [&str; 2] = ["PRIVATE KEY-----", "EncryptionConfiguration"];
 
@@ -43,6 +40,8 @@ pub(super) struct Leaving<'a> {
     pub undone: Option<&'a Fold>,
     /// A restore keeps the data that it replaces, and a reset without the phase `remove-etcd-member` keeps that of the member.
     pub keeps_data: bool,
+    /// The member's own data stays.
+    pub keeps_member: bool,
     /// The data of etcd is older than the recorded run, and stays.
     pub has_earlier_data: bool,
     pub is_last_control_plane: bool,
@@ -58,7 +57,7 @@ pub(super) struct Copies {
     others: Vec<PathBuf>,
     /// Who needs the keys of encryption at rest, if they stay.
     pub needs_encryption_keys: Option<&'static str>,
-    /// The directories in which a schedule has saved snapshots, and users' own kubeconfigs with an administrator's key.
+    /// The user's directories with backups, the keys that were made for them, and users' own kubeconfigs with an administrator's key.
     of_users: Vec<PathBuf>,
 }
 
@@ -67,39 +66,55 @@ impl Copies {
     pub fn observe(context: Context<'_>, leaving: &Leaving<'_>) -> Result<Self, HostError> {
         let (host, certificates) = (context.host, &leaving.facts.certificates_directory);
         let in_state = |name: &str| context.state_directory.join(name);
+        let existing = |name: &str| Ok::<_, HostError>(host.info(&in_state(name))?.map(|_| in_state(name)));
         let mut this = Self::default();
         let snapshot_keys = entries(host, &in_state(names::SNAPSHOT_KEYS))?;
-        let is_scheduled = Feature::Snapshots.is_on(context);
-        let has_keyless_snapshots = host.try_exists(&in_state(names::KEYLESS_SNAPSHOTS))?
-            || (is_scheduled && snapshot_keys.is_empty());
+        let of_etcd = [of_etcd(host, leaving)?, kept_copies::all(host)?].concat();
+        let keeps_data = leaving.keeps_member || leaving.keeps_data && !of_etcd.is_empty();
         this.needs_encryption_keys = match leaving.facts.etcd_data {
             // An earlier reset has decided to keep the keys.
             _ if !host.exists(&certificates.join("ca.crt")) => {
                 Some("the Secrets of this host's former cluster")
             }
             _ if leaving.has_earlier_data => Some("the Secrets in the data that this host had before"),
-            _ if leaving.keeps_data => Some("the Secrets in the data that stays on this host"),
-            // The other nodes may be reset next, and a schedule's snapshots stay here.
-            _ if has_keyless_snapshots && (is_scheduled || leaving.is_last_control_plane) => {
+            _ if keeps_data => Some("the Secrets in the data that stays on this host"),
+            // The other nodes may be reset next, and they do not know of this host's snapshots.
+            _ if host.try_exists(&in_state(names::KEYLESS_SNAPSHOTS))?
+                || Feature::Snapshots.is_on(context) && snapshot_keys.is_empty() =>
+            {
                 Some("the Secrets in the snapshots that were saved without --with-pki")
             }
             EtcdData::External if leaving.is_last_control_plane => Some("the Secrets in the external etcd"),
+            _ if leaving.is_last_control_plane && has_keys_of_earlier_release(context, certificates)? => {
+                Some("the Secrets in any snapshots that an earlier release has saved without --with-pki")
+            }
             _ => None,
         };
+        let is_unused = this_node::has_control_plane(host) && !Feature::Encryption.is_on(context);
         for path in entries(host, certificates)? {
             let original = former_copy::original(&path);
             if !original.as_ref().unwrap_or(&path).ends_with(ENCRYPTION_FILE) {
                 this.keys.extend(original.map(|_| path));
+            } else if original.is_some() || is_unused && this.needs_encryption_keys.is_none() {
+                // These keys are of an earlier cluster, whose reset has kept them.
+                this.of_users.push(path);
             } else if this.needs_encryption_keys.is_none() {
                 this.keys.push(path);
             }
         }
+        if this.needs_encryption_keys.is_none() {
+            this.keys.extend(existing(FORMER_KEYS)?);
+        }
         this.keys.extend(snapshot_keys);
+        let directories = directories_of_user(context)?;
         this.others = replaced_files(context, certificates)?;
         if !leaving.keeps_data {
-            this.data = of_etcd(host, leaving)?;
-            this.data.extend(kept_copies::all(host)?);
+            this.data = of_etcd;
             this.data.extend(entries(host, &in_state(names::UNSENT))?);
+            this.data.extend(existing(names::LOCAL_BACKUPS)?);
+            // The backups in the user's directories stay, and may open with no other key.
+            let keys = if directories.is_empty() { &mut this.keys } else { &mut this.of_users };
+            keys.extend(existing(names::BACKUP_KEYS)?);
             this.others.extend(WORKING_FILES.map(in_state).into_iter().filter(|path| host.exists(path)));
             // The credentials of a cluster that ends here open nothing but its restored successor.
             if !leaving.is_last_control_plane {
@@ -110,9 +125,7 @@ impl Copies {
             this.data.retain(|path| !restore::existed(path, before));
             this.keys.retain(|path| !restore::existed(path, before));
         }
-        let owners = host.failed_reads().ignore_for_hint(|| Note::SnapshotOwners.of(context).load(host));
-        let directories: serde_json::Map<_, _> = owners.ok().flatten().unwrap_or_default();
-        this.of_users.extend(directories.keys().map(PathBuf::from).filter(|path| host.exists(path)));
+        this.of_users.extend(directories);
         Ok(this)
     }
 
@@ -147,7 +160,7 @@ impl Copies {
             ("Deleting keys; if snapshots need them, make sure that you have another copy", &self.keys),
             ("Deleting copies of admin.conf", &in_homes),
             (
-                "Keeping your snapshots and kubeconfigs; delete them before you give the host away",
+                "Keeping your backups and kubeconfigs, and keys that backups may need; delete them before you give the host away",
                 &self.of_users,
             ),
         ] {
@@ -168,6 +181,32 @@ fn entries(host: &dyn Observe, directory: &Path) -> Result<Vec<PathBuf>, HostErr
     Ok(host.list(directory)?.unwrap_or_default().into_iter().map(|name| directory.join(name)).collect())
 }
 
+fn has_keys_of_earlier_release(context: Context<'_>, certificates: &Path) -> Result<bool, HostError> {
+    for file in key_files(context, certificates)?.into_iter().filter(|it| former_copy::original(it).is_none())
+    {
+        let content = Secret::new(context.host.read(&file)?.unwrap_or_default());
+        let mut providers =
+            providers_by_resource(content.expose()).into_iter().flatten().flat_map(|(_, all)| all);
+        let is_earlier = |name: &String| !name.starts_with(KEY_NAME_PREFIX);
+        if providers.any(|it| matches!(&it, Provider::Static { name, .. } | Provider::Kms { name, .. } if is_earlier(name))) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The user's directories that still have something of what Kubewright has saved there.
+fn directories_of_user(context: Context<'_>) -> Result<Vec<PathBuf>, HostError> {
+    let noted = Note::SnapshotOwners.of(context).load(context.host).map_err(NoteError::into_refusal)?;
+    let noted: BTreeMap<PathBuf, serde_json::Value> = noted.unwrap_or_default();
+    // A directory that cannot be listed may have backups.
+    let is_used = |path: &PathBuf| {
+        let names = context.host.failed_reads().ignore_for_hint(|| context.host.list(path));
+        !names.is_ok_and(|names| names.is_none_or(|names| names.is_empty()))
+    };
+    Ok(noted.into_keys().filter(is_used).collect())
+}
+
 /// What restores, recoveries and rejoins have set aside. A worker node may have had a member earlier.
 fn of_etcd(host: &dyn Observe, leaving: &Leaving<'_>) -> Result<Vec<PathBuf>, HostError> {
     let data = &leaving.facts.etcd_data;
@@ -175,7 +214,10 @@ fn of_etcd(host: &dyn Observe, leaving: &Leaving<'_>) -> Result<Vec<PathBuf>, Ho
         if let EtcdData::Moved { configured, .. } = data { Some(configured.as_path()) } else { None };
     // An external etcd may run on this host, and keeps what is its own.
     let usual = (*data != EtcdData::External).then_some(Path::new(ETCD_DATA_DIR));
-    let began = leaving.undone.and_then(|record| record.began.as_ref()?.parse::<Timestamp>().ok());
+    // If the record does not say when its run began, any dated copy may be older than the run.
+    let began =
+        |record: &Fold| record.began.as_ref().and_then(|it| it.parse().ok()).unwrap_or(Timestamp::MAX);
+    let began = leaving.undone.map(began);
     let mut found = Vec::new();
     for directory in [data.directory(), configured, usual].into_iter().flatten() {
         let copies = own_copies(host, directory)?.into_iter();

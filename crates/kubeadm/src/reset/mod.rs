@@ -110,11 +110,12 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     if let Some(standing) = standing.filter(|_| cleans && context.does(Difference::DeletesCopies)) {
         let has_member_data =
             facts.etcd_data.directory().is_some_and(|it| context.host.exists(&it.join("member")));
+        let keeps_member = has_member_data && !selection.includes("remove-etcd-member");
         let leaving = Leaving {
             facts: &facts,
             undone: recorded.as_ref().filter(|_| request.only_recorded),
-            keeps_data: request.cleanup_tmp_dir == Some(false)
-                || (has_member_data && !selection.includes("remove-etcd-member")),
+            keeps_data: request.cleanup_tmp_dir == Some(false) || keeps_member,
+            keeps_member,
             has_earlier_data: before
                 .as_ref()
                 .is_some_and(|it| it.existing.keys().any(|path| Path::new(path).ends_with(DATA))),

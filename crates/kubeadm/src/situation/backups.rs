@@ -60,6 +60,11 @@ impl BackupPolicy {
         self.drill_every_seconds.map(Duration::from_secs)
     }
 
+    /// Whether the target is a directory. Such a policy is the node's own, and the cluster does not store it.
+    pub fn is_local(&self) -> bool {
+        self.to.starts_with('/')
+    }
+
     /// Whether both say the same, whenever they were decided.
     pub fn agrees_with(&self, other: &Self) -> bool {
         *self == Self { decided: self.decided, ..other.clone() }
@@ -67,14 +72,16 @@ impl BackupPolicy {
 
     /// The command that gives a node this policy. The administrator adds the files, and confirms the target by running it.
     pub fn schedule_command(&self) -> String {
-        let drills = self.drill_every().map(|every| format!(" --drill-every {}", GoDuration::from(every)));
-        let credentials = match self.to.split_once(':') {
-            Some(("exec", _)) => "",
-            Some(("sftp", _)) => " --credentials FILE --trust FILE",
-            _ => " --credentials FILE",
+        let drills = self.drill_every().or((!self.is_local()).then_some(Duration::ZERO));
+        let drills = drills.map(|every| format!(" --drill-every {}", GoDuration::from(every)));
+        let files = match self.to.split_once(':') {
+            _ if self.is_local() => "",
+            Some(("exec", _)) => " --key-file KEY",
+            Some(("sftp", _)) => " --credentials FILE --trust FILE --key-file KEY",
+            _ => " --credentials FILE --key-file KEY",
         };
         format!(
-            "kubewright etcd snapshot schedule --to {} --every {} --keep {}{}{credentials} --key-file KEY",
+            "kubewright etcd snapshot schedule --to {} --every {} --keep {}{}{files}",
             ShellWord::new(&self.to),
             GoDuration::from(self.every()),
             self.keep,
@@ -209,8 +216,10 @@ fn config_map() -> Result<ObjectPath, ApiError> {
 pub struct BackupSituation {
     /// The name of this node.
     pub node: String,
-    /// The policy of this node's schedule.
+    /// The policy of this node's schedule of remote backups.
     pub own: Option<BackupPolicy>,
+    /// The policy of this node's schedule of local backups.
+    pub local: Option<BackupPolicy>,
     /// Why this node's schedule cannot be read, although it has a timer.
     pub unreadable: Option<String>,
     /// Whether the settings of this node's schedule make no sense.
@@ -237,15 +246,20 @@ impl BackupSituation {
     /// Reads this node's part.
     pub fn on_host(context: Context<'_>) -> Self {
         let mut situation = Self { node: this_node::name_without_server(context.host), ..Self::default() };
-        match Note::BackupSchedule.of(context).load_bytes(context.host) {
-            Ok(None) => {}
-            Ok(Some(text)) => {
-                situation.own = BackupPolicy::parse(text.expose());
-                situation.is_damaged = situation.own.is_none();
-            }
-            // Only root can look into the state directory, so the timer has to show whether there is a schedule.
-            Err(e) => {
-                situation.unreadable = Feature::Backups.is_on(context).then(|| Diagnostic::of(&e).one_line())
+        let schedules =
+            [(Note::BackupSchedule, &mut situation.own), (Note::LocalBackupSchedule, &mut situation.local)];
+        for (note, policy) in schedules {
+            match note.of(context).load_bytes(context.host) {
+                Ok(None) => {}
+                Ok(Some(text)) => {
+                    *policy = BackupPolicy::parse(text.expose());
+                    situation.is_damaged |= policy.is_none();
+                }
+                // Only root can look into the state directory, so the timer has to show whether there is a schedule.
+                Err(e) => {
+                    situation.unreadable =
+                        Feature::Backups.is_on(context).then(|| Diagnostic::of(&e).one_line())
+                }
             }
         }
         situation
@@ -336,7 +350,7 @@ mod tests {
         assert_eq!((on("cp3").senders(), on("cp3").unsent()), (vec!["cp1"], None));
         assert_eq!(
             on("cp1").unsent().unwrap().schedule_command(),
-            "kubewright etcd snapshot schedule --to 's3://backups/my prod' --every 6h0m0s --keep 28 --credentials FILE --key-file KEY"
+            "kubewright etcd snapshot schedule --to 's3://backups/my prod' --every 6h0m0s --keep 28 --drill-every 0s --credentials FILE --key-file KEY"
         );
     }
 

@@ -25,7 +25,11 @@ pub mod names {
     pub const BACKUPS: &str = "backup";
     /// The backups that have not reached their target, in the state directory, with a folder for each cluster.
     pub const UNSENT: &str = "unsent";
-    /// The copies of the keys of scheduled snapshots, in the state directory.
+    /// The default directory of local backups, in the state directory.
+    pub const LOCAL_BACKUPS: &str = "local-backups";
+    /// The keys that were made for backups, in the state directory. They stay as long as the backups on this host do.
+    pub const BACKUP_KEYS: &str = "backup-keys";
+    /// The copies of the keys of the snapshots that releases up to 0.5 have scheduled, in the state directory.
     pub const SNAPSHOT_KEYS: &str = "snapshot-keys";
     /// An empty file in the state directory. It shows that a snapshot was saved here without the keys that encrypt its Secrets.
     pub const KEYLESS_SNAPSHOTS: &str = "snapshots-without-keys";

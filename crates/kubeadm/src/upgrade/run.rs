@@ -29,6 +29,7 @@ use crate::actions::unit;
 use crate::change::{Change, Run, foresee};
 use crate::config::remembered::Remembered;
 use crate::config::selection::Selection;
+use crate::context::backup_first::BackupFirst;
 use crate::context::event::upgrade::Scope;
 use crate::context::event::{Warning, WarningPrefix};
 use crate::control_plane::artifacts::{self, Artifacts};
@@ -52,10 +53,11 @@ pub enum UpgradeReport {
     DryRun,
 }
 
-/// Runs `upgrade apply` or `upgrade node`.
+/// Runs `upgrade apply` or `upgrade node`. A resumed run takes no second `backup`.
 pub async fn upgrade(
     context: Context<'_>,
     request: &mut UpgradeRequest<'_>,
+    backup: BackupFirst<'_>,
 ) -> Result<UpgradeReport, UpgradeError> {
     if guard::is_self(context.host) {
         given::use_kept(context, request)?;
@@ -75,7 +77,7 @@ pub async fn upgrade(
         upgrade.check(request).await?;
     }
     let (run, plan) = upgrade.plan(request).await?;
-    upgrade.execute(run, plan, request).await?;
+    upgrade.execute(run, plan, request, backup).await?;
     upgrade.forget_former(request.scope).await?;
     if !upgrade.settings.dry_run && context.does(Difference::PutsCertificatesToUse) {
         neighbours::refresh(context, Outdated::Restart).await;
@@ -224,6 +226,7 @@ impl<'a> Upgrade<'a> {
         run: Run<'_>,
         mut plan: Plan<Change>,
         request: &UpgradeRequest<'_>,
+        backup: BackupFirst<'_>,
     ) -> Result<(), UpgradeError> {
         let context = self.context;
         let UpgradeRequest { care, words, .. } = request;
@@ -238,6 +241,7 @@ impl<'a> Upgrade<'a> {
         foresee(context, &mut api, &plan).await?;
         let is_whole = self.selection.is_whole();
         if is_whole && !interrupted::goes_on(&run.earlier, &self.config.cluster.kubernetes_version) {
+            backup.await?;
             run.forget_earlier()?;
         }
         // Outdated timer units are no reason to stop the upgrade.

@@ -4,12 +4,10 @@ use std::io::{self, BufRead};
 
 use cluster::etcd::KeyName;
 use host::Code;
-use kubeadm::Event;
 use lifecycle::encryption::{
     ChangeRequest, Cipher, EncryptionGoal, EncryptionOutcome, Limits, ProviderChoice, ResourceStatus,
     ServerState, ServerStatus, Status, abort, begin, resume, status,
 };
-use lifecycle::etcd::snapshot::schedule;
 use serde_json::json;
 
 use super::format::format;
@@ -97,16 +95,11 @@ fn limits(command: &Command<'_>) -> Limits {
 
 fn change(command: &Command<'_>, wanted: EncryptionGoal) -> Result<EncryptionOutcome, Failure> {
     let context = command.context;
-    if wanted != EncryptionGoal::Disable && schedule::omits_keys(context).map_err(|e| Failure::of(&e))? {
-        context.tell(Event::warning(
-            "this node saves etcd snapshots without the keys, so they cannot be restored after a rotation or on other machines. \
-             Schedule them again with the keys: kubewright etcd snapshot schedule --directory DIRECTORY --with-pki --key-file FILE",
-        ));
-    }
     let (mut people, mut nobody) = (io::stdin().lock(), io::empty());
     let answers: &mut dyn BufRead = if command.output == Output::Text { &mut people } else { &mut nobody };
     let is_confirmed = command.invocation.flags.bool(names::YES);
-    let request = ChangeRequest { wanted, limits: limits(command), is_confirmed, answers };
+    let backup = lifecycle::backup::before(context, lifecycle::backup::Irreversible::Encryption);
+    let request = ChangeRequest { wanted, limits: limits(command), is_confirmed, answers, backup };
     wait(begin(context, request))?.map_err(|e| Failure::of(&e))
 }
 
@@ -116,8 +109,7 @@ fn finished(key: &KeyName) -> String {
     }
     format!(
         "\nAll API servers encrypt with {key}, and no value in etcd needs another key.\n\n\
-         Existing snapshots and backups, and etcd's write-ahead log, keep earlier values. Save a snapshot with the keys:\n  \
-         kubewright etcd snapshot save FILE --with-pki\n"
+         Existing snapshots and backups, and etcd's write-ahead log, keep earlier values.\n"
     )
 }
 

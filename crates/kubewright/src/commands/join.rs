@@ -10,6 +10,7 @@ use kubeadm::join::{ClusterSource, JoinError, JoinReport, JoinRequest};
 
 use serde_json::json;
 
+use super::init::keep_backups;
 use super::{Command, Failure, wait};
 use crate::cli::Flags;
 use crate::cli::names::{self, Name};
@@ -53,12 +54,17 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             if command.context.does(Difference::NamesNextSteps) {
                 wait(lifecycle::backup::after_join(command.context))?;
             }
+            keep_backups(command, true)?;
             let etcd = if stacked_etcd { ETCD_JOINED } else { "" };
             let text = CONTROL_PLANE_JOINED.replace("{etcd}", etcd);
             command.report(&text, json!({ "result": "done", "changed": true }));
         }
         JoinReport::AlreadyDone => {
-            command.report(ALREADY_DONE, json!({ "result": "already-done", "changed": false }));
+            let changed = keep_backups(command, false)?;
+            command.report(
+                if changed { "" } else { ALREADY_DONE },
+                json!({ "result": "already-done", "changed": changed }),
+            );
         }
         JoinReport::DryRun => {
             let text = if command.context.does(Difference::LeavesNoDryRunFiles) {

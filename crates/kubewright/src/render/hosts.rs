@@ -64,6 +64,7 @@ impl HostLines {
             "started" => (text("phase").split('/').next().unwrap_or_default().to_owned(), false),
             "waiting" => (format!("waiting for {}: {}", text("for"), text("cause")), false),
             "warning" => (format!("warning: {}", text("message").trim_end()), true),
+            "item" if text("kind") == "backup" => (text("message").to_owned(), true),
             _ => return,
         };
         let detail = detail.replace('\n', " ");

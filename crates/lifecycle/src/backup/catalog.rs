@@ -10,6 +10,7 @@ use pki::BackupKey;
 use storage::Target;
 
 use super::folder::Finding;
+use super::settings::kept_key_for;
 use super::{BackupError, Copy, Destination, Folder};
 
 /// The backups at a target.
@@ -117,7 +118,8 @@ impl<'a> Catalog<'a> {
 
     /// The file with the key for a backup if the user names none: a former key that this node has kept, or that of the schedule.
     pub fn kept_key(&self, copy: &Copy) -> Option<PathBuf> {
-        Some(self.destination.schedule()?.key_file_for(self.context, copy))
+        let of_schedule = || Some(self.destination.schedule()?.key_file(self.context));
+        kept_key_for(self.context, copy).or_else(of_schedule)
     }
 }
 

@@ -46,7 +46,7 @@ pub async fn delete(
     let proven = proof.map_err(|flaw| BackupError::Flawed { name: newest.object.path(), flaw })?;
     let of_cluster = membership::register(context, &policy).await;
     let evidence =
-        Evidence { own: &policy, of_cluster: of_cluster.as_ref(), etcd: sender.etcd(), folder: &folder };
+        Evidence { own: &policy, of_cluster: of_cluster.as_ref(), owner: sender.owner(), folder: &folder };
     let permit = DeletionPermit::grant(&proven, evidence).map_err(BackupError::Doubt)?;
 
     let names: String =

@@ -1,10 +1,13 @@
 //! The errors of backups.
 
+use std::io::ErrorKind;
 use std::path::PathBuf;
 
+use cluster::kube::ApiError;
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError};
 use kubeadm::actions::etcd::space::SpaceError;
+use kubeadm::actions::etcd::take::TakeError;
 use kubeadm::context::question::Unconfirmed;
 use storage::StorageError;
 use thiserror::Error;
@@ -19,6 +22,8 @@ pub enum BackupError {
     Host(#[from] HostError),
     #[error(transparent)]
     Storage(#[from] StorageError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
     #[error(transparent)]
     Save(#[from] SaveError),
     #[error(transparent)]
@@ -49,13 +54,15 @@ pub enum BackupError {
     Flawed { name: String, flaw: Flaw },
     #[error("the newest backup, {name}, cannot rebuild the cluster on empty hosts")]
     NewestUnusable { name: String, good: String },
+    #[error("no local backup is taken, because it would leave {0}")]
+    Threshold(String),
     #[error("no backup with the key of the schedule would be left")]
     LastBackup,
     #[error("the schedule has changed meanwhile")]
     Rescheduled,
     #[error("{path} is damaged: {reason}")]
     Settings { path: PathBuf, reason: String },
-    #[error("this node sends no backups")]
+    #[error("this node has no schedule of backups")]
     NoSchedule,
     #[error("{program} cannot be run as root again and again: {reason}")]
     Program { program: PathBuf, reason: String },
@@ -89,11 +96,27 @@ pub enum BackupError {
     SeveralClusters { place: String, newest: Vec<String> },
 }
 
+impl BackupError {
+    /// Whether a disk lacks the room for a backup.
+    pub(super) fn is_full(&self) -> bool {
+        match self {
+            Self::Threshold(_) | Self::Save(SaveError::Take(TakeError::Space(SpaceError::Full { .. }))) => {
+                true
+            }
+            Self::Save(SaveError::Take(TakeError::Host(e))) => {
+                e.io().is_some_and(|e| matches!(e.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded))
+            }
+            _ => false,
+        }
+    }
+}
+
 impl Explain for BackupError {
     fn inner(&self) -> Option<&dyn Explain> {
         Some(match self {
             Self::Host(e) => e,
             Self::Storage(e) | Self::Unsent { source: e, .. } => e,
+            Self::Api(e) => e,
             Self::Save(e) => e,
             Self::Key(e) => e,
             Self::Space(e) => e,
@@ -107,6 +130,7 @@ impl Explain for BackupError {
             Self::Settings { .. } | Self::NoSchedule | Self::Program { .. } => "backup.settings",
             Self::NoCluster | Self::NoMember | Self::Changed | Self::Rescheduled => "backup.not-taken",
             Self::KeyNotConfirmed { .. } | Self::OtherKey { .. } => "backup.other-key",
+            Self::Threshold(_) => "etcd.disk-space",
             Self::OtherCluster { .. } => "backup.other-cluster",
             Self::Flawed { .. } | Self::NewestUnusable { .. } => "backup.unusable",
             Self::Doubt(_) | Self::LastBackup => "backup.not-deleted",
@@ -116,6 +140,7 @@ impl Explain for BackupError {
             Self::NoCopy { .. } | Self::SeveralClusters { .. } => "backup.no-copy",
             Self::Host(_)
             | Self::Storage(_)
+            | Self::Api(_)
             | Self::Save(_)
             | Self::Key(_)
             | Self::Space(_)
@@ -130,6 +155,7 @@ impl Explain for BackupError {
         Some(match self {
             Self::Settings { .. } | Self::NoSchedule => "name a target with --to, or see: kubewright etcd snapshot schedule --help".into(),
             Self::Program { .. } => "put it into a directory of root, such as /usr/local/bin".into(),
+            Self::Threshold(_) => "free space there, or name another disk: kubewright etcd snapshot schedule --directory DIRECTORY".into(),
             Self::NoMember => "reset this node, and join it again".into(),
             Self::NoCluster => "see: kubewright etcd status".into(),
             Self::Changed | Self::Rescheduled => "run the command again; a timer does so by itself".into(),

@@ -6,6 +6,7 @@
 //! | `drill-TIME-passed-COPY`, `drill-TIME-failed-COPY` | a drill of the copy from the time COPY |
 //! | `drill-TIME-unusable-COPY` | the node that has sent this backup found that a restore would refuse it |
 //! | `drill-TIME-unchecked-COPY` | that node could not read the backup back |
+//! | `drill-TIME-discarded-COPY` | the backup has the data that a restore was about to discard |
 //! | `nodes-TIME-NUMBER` | the number of Nodes in the backups since that time |
 //! | `owner-TIME-ETCD` | the etcd cluster that sends copies here. A restore gives it another ID |
 //!
@@ -50,13 +51,16 @@ pub(super) enum Finding {
     Unusable,
     /// Its sender could not read it back.
     Unchecked,
+    /// It was taken right before a restore, so it has what the administrator wanted to be rid of.
+    Discarded,
 }
 
-const FINDINGS: [(Finding, &str); 4] = [
+const FINDINGS: [(Finding, &str); 5] = [
     (Finding::Passed, "passed"),
     (Finding::Failed, "failed"),
     (Finding::Unusable, "unusable"),
     (Finding::Unchecked, "unchecked"),
+    (Finding::Discarded, "discarded"),
 ];
 
 /// The trace of a drill.
@@ -195,12 +199,15 @@ impl Folder {
 
     /// The backup that a restore takes unless one is named. This machine's clock may be the one that is wrong.
     pub fn latest(&self, now: Timestamp) -> Option<&Copy> {
-        self.newest(now).or(self.copies.last()).or(self.deleted.last())
+        let is_wanted = |copy: &&Copy| !is_ahead(copy.time, now) && !self.is_discarded(copy);
+        self.copies.iter().rfind(is_wanted).or(self.copies.last()).or(self.deleted.last())
     }
 
     /// The newest backup against which nothing is known.
     pub(super) fn newest_good(&self, now: Timestamp) -> Option<&Copy> {
-        let is_good = |copy: &&Copy| !is_ahead(copy.time, now) && self.has_passed(copy) != Some(false);
+        let is_good = |copy: &&Copy| {
+            !is_ahead(copy.time, now) && self.has_passed(copy) != Some(false) && !self.is_discarded(copy)
+        };
         self.copies.iter().rfind(is_good).or(self.latest(now))
     }
 
@@ -228,9 +235,16 @@ impl Folder {
         self.marks.iter().rfind(|mark| mark.copy == copy.time).map(|mark| mark.finding)
     }
 
+    /// Whether a backup was taken right before a restore.
+    pub(super) fn is_discarded(&self, copy: &Copy) -> bool {
+        self.marks.iter().any(|mark| mark.copy == copy.time && mark.finding == Finding::Discarded)
+    }
+
     /// Whether the last drill or check of a backup has passed; `None` if none is known.
     pub fn has_passed(&self, copy: &Copy) -> Option<bool> {
-        self.finding(copy).filter(|it| *it != Finding::Unchecked).map(|finding| finding == Finding::Passed)
+        self.finding(copy)
+            .filter(|it| !matches!(it, Finding::Unchecked | Finding::Discarded))
+            .map(|finding| finding == Finding::Passed)
     }
 
     /// The last drill of the newest backup that has had one.

@@ -11,7 +11,7 @@ use kubeadm::situation::{
 use kubeadm::{Context, Event};
 use tokio::time::timeout;
 
-use super::{BackupError, Schedule, cluster_uid, hasten};
+use super::{BackupError, Location, Schedule, cluster_uid, hasten};
 
 /// Changes the cluster's ConfigMap. `change` gets the name of this node. Returns `None` if the cluster cannot be asked.
 async fn update(context: Context<'_>, change: impl Fn(&mut ClusterBackups, &str)) -> Option<ClusterBackups> {
@@ -20,8 +20,11 @@ async fn update(context: Context<'_>, change: impl Fn(&mut ClusterBackups, &str)
     timeout(SERVER_TIMEOUT, updated).await.ok()?.ok()
 }
 
-/// Tells the cluster that this node sends by a policy. Returns the policy that the cluster has afterwards.
+/// Tells the cluster that this node sends by a policy. Returns the policy that holds afterwards; a local one needs no agreement.
 pub(super) async fn register(context: Context<'_>, policy: &BackupPolicy) -> Option<BackupPolicy> {
+    if policy.is_local() {
+        return Some(policy.clone());
+    }
     update(context, |backups, node| backups.add_sender(node, policy, context.clock.now())).await?.policy
 }
 
@@ -48,7 +51,7 @@ pub async fn after_join(context: Context<'_>) {
     update(context, |backups, node| drop(backups.senders.remove(node))).await;
     if !warn_if_unsent(context, &situation) {
         context.say(format!(
-            "This node sends no backups yet; {} do. To add it: {}",
+            "This node sends no remote backups yet; {} do. To add it: {}",
             situation.senders().join(", "),
             policy.schedule_command()
         ));
@@ -96,11 +99,13 @@ pub async fn after_restore(context: Context<'_>, kind: RestoreKind) {
 }
 
 async fn follow_restore(context: Context<'_>) -> Result<(), BackupError> {
-    let Some(mut schedule) = Schedule::load(context)? else { return Ok(()) };
-    let cluster = cluster_uid(context).await.ok_or(BackupError::NoCluster)?;
-    if schedule.policy.cluster.as_ref().is_some_and(|scheduled| *scheduled != cluster) {
-        schedule.policy.decided = Some(later_than(schedule.policy.decided, context.clock.now()));
-        schedule.move_to(context, &cluster)?;
+    for location in [Location::Remote, Location::Local] {
+        let Some(mut schedule) = Schedule::load(context, location)? else { continue };
+        let cluster = cluster_uid(context).await.ok_or(BackupError::NoCluster)?;
+        if schedule.policy.cluster.as_ref().is_some_and(|scheduled| *scheduled != cluster) {
+            schedule.policy.decided = Some(later_than(schedule.policy.decided, context.clock.now()));
+            schedule.move_to(context, &cluster)?;
+        }
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! What `status` and `doctor` know of the backups. They ask the target, because only it knows what has arrived.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use host::{Diagnostic, ShellWord};
@@ -17,7 +17,10 @@ use super::outbox::Outbox;
 use super::{BackupError, Copy, Destination, Drill, Folder, Schedule, cluster_uid, unnamed_keys};
 use crate::etcd::snapshot::sealed::read_key;
 
-/// The backups of the cluster of this node's schedule.
+/// How long a new schedule may take for its first backup.
+const FIRST_BACKUP_DELAY: Duration = Duration::from_mins(5);
+
+/// The backups of one of this node's schedules.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Copies {
     pub schedule: Schedule,
@@ -31,8 +34,6 @@ pub struct Copies {
     pub is_newest_unusable: bool,
     /// Whether the sender of the newest backup could not read it back.
     pub is_newest_unchecked: bool,
-    /// Whether a node still sends with Kubewright 0.3, which deletes backups whatever their key.
-    pub has_outdated_sender: bool,
     /// Whether another instance of the cluster has taken over the folder.
     pub is_taken_over: bool,
     /// Set if etcd holds another cluster than that of the schedule.
@@ -66,18 +67,45 @@ impl Copies {
 
     /// Whether two backups in a row have not come.
     pub fn are_old(&self, now: Timestamp) -> bool {
-        !self
-            .newest
-            .is_some_and(|newest| is_young(newest, self.schedule.policy.every().saturating_mul(2), now))
+        let policy = &self.schedule.policy;
+        match self.newest {
+            Some(newest) => !is_young(newest, policy.every().saturating_mul(2), now),
+            // Only a local schedule begins without a backup.
+            None => {
+                !(policy.is_local()
+                    && policy.decided.is_some_and(|time| is_young(time, FIRST_BACKUP_DELAY, now)))
+            }
+        }
     }
 }
 
-/// `None` if this node has no schedule that can be read. The `Situation` says which of the two.
-pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies> {
-    let (schedule, now) = (Schedule::load(context).ok()??, context.clock.now());
+/// The backups of each schedule that can be read, the main one first. The `Situation` says whether one cannot be read.
+pub async fn observe(context: Context<'_>, patience: Duration) -> Vec<Copies> {
+    let (schedules, mut all) = (Schedule::readable(context), Vec::new());
+    if schedules.is_empty() {
+        return all;
+    }
     let running = timeout(patience, cluster_uid(context)).await.ok().flatten();
+    for schedule in schedules {
+        let own_drill = all.is_empty().then(|| Drill::load_as_hint(context)).flatten();
+        all.push(of_schedule(context, schedule, running.clone(), own_drill, patience).await);
+    }
+    all
+}
+
+/// `running` is the cluster that etcd holds.
+async fn of_schedule(
+    context: Context<'_>,
+    schedule: Schedule,
+    running: Option<String>,
+    own_drill: Option<Drill>,
+    patience: Duration,
+) -> Copies {
+    let now = context.clock.now();
     let cluster = schedule.policy.cluster.clone().or(running.clone()).unwrap_or_default();
-    let seen = Seen::load_as_hint(context).filter(|seen| seen.cluster == cluster).unwrap_or_default();
+    let seen = Seen::load_as_hint(context)
+        .filter(|seen| seen.cluster == cluster && !schedule.policy.is_local())
+        .unwrap_or_default();
     let listed = async {
         let target = Destination::Scheduled(schedule.clone()).open(context)?.within(patience);
         Ok::<_, BackupError>(Folder::of(&cluster, &target.list(Some(&cluster)).await?))
@@ -101,13 +129,12 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies>
     let finding = newest.and_then(|(folder, copy)| folder.finding(copy?));
     let fingerprint = schedule.policy.key_fingerprint.as_ref();
     let given = read_key(context.host, &schedule.given_key).map(|key| key.fingerprint());
-    Some(Copies {
+    Copies {
         listed: folder.iter().flat_map(|folder| &folder.copies).map(|copy| copy.time).collect(),
         unreachable,
         newest: newest.map_or(seen.newest, |(_, copy)| copy.map(|copy| copy.time)),
         is_newest_unusable: finding == Some(Finding::Unusable),
         is_newest_unchecked: finding == Some(Finding::Unchecked),
-        has_outdated_sender: own_folder.is_some_and(|folder| has_outdated_sender(folder, &schedule, now)),
         is_taken_over,
         is_cluster_unseen: running.is_none(),
         data_loss: running
@@ -119,17 +146,9 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies>
             .unwrap_or_default(),
         // The administrator may well have moved the file away.
         changed_key: given.ok().filter(|given| fingerprint.is_some_and(|own| own != given)),
-        drill: Drill::standing(Drill::load_as_hint(context), own_folder, now),
+        drill: Drill::standing(own_drill, own_folder, now),
         schedule,
-    })
-}
-
-/// Such a node is in no list of senders, but its backups have names without a key. It may have deleted all others.
-fn has_outdated_sender(folder: &Folder, schedule: &Schedule, now: Timestamp) -> bool {
-    let with_key = folder.copies.iter().filter(|copy| copy.key.is_some()).map(|copy| copy.time);
-    let Some(updated) = with_key.chain(schedule.policy.decided).min() else { return false };
-    let mut since_update = folder.copies.iter().filter(|copy| copy.time > updated);
-    since_update.any(|copy| copy.key.is_none() && is_young(copy.time, schedule.policy.every(), now))
+    }
 }
 
 fn other_keys(context: Context<'_>, folder: &Folder, own: &str) -> BTreeMap<Option<String>, usize> {
@@ -154,8 +173,8 @@ fn data_loss(
     let outbox = Outbox::of(context, cluster);
     let stored = folder.and_then(|folder| folder.newest_good(context.clock.now()));
     // The file of a waiting backup moves to the target as soon as that responds.
-    let waiting =
-        outbox.waiting().unwrap_or_default().filter(|it| stored.is_none_or(|stored| stored.time < it.time));
+    let waiting = outbox.waiting().unwrap_or_default().filter(|_| !schedule.policy.is_local());
+    let waiting = waiting.filter(|it| stored.is_none_or(|stored| stored.time < it.time));
     let restore = |file: PathBuf, copy: Option<&Copy>| {
         let key =
             copy.map_or_else(|| schedule.key_file(context), |copy| schedule.key_file_for(context, copy));
@@ -170,6 +189,10 @@ fn data_loss(
     };
     let restore_command = match &waiting {
         Some(copy) if folder.is_none() => restore(outbox.file(&copy.object.name), Some(copy)),
+        _ if schedule.policy.is_local() => {
+            let name = stored.map_or_else(|| "FILE".into(), |copy| copy.object.path());
+            restore(Path::new(&schedule.policy.to).join(name), stored)
+        }
         _ => {
             let (first, copy) =
                 (waiting.as_ref().map(|_| "kubewright etcd snapshot send && "), waiting.as_ref().or(stored));
@@ -186,21 +209,5 @@ fn data_loss(
         found,
         last_backup: waiting.as_ref().or(stored).map(|copy| copy.object.path()),
         restore_command,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::backup::folder::tests::{at, copy, folder, object};
-
-    #[test]
-    fn an_outdated_sender_shows_also_after_it_has_deleted_all_other_backups() {
-        let mut schedule = Schedule::default();
-        (schedule.policy.decided, schedule.policy.every_seconds) = (Some(at(2)), 36_000);
-        let without_key = |hour| object(Copy::name(at(hour), "000000ab", ""));
-        let is_outdated = |objects| has_outdated_sender(&folder(objects), &schedule, at(5));
-        assert!(is_outdated(vec![copy(3), without_key(4)]) && is_outdated(vec![without_key(4)]));
-        assert!(!is_outdated(vec![without_key(1), copy(3)]));
     }
 }

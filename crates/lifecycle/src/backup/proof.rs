@@ -4,6 +4,7 @@ use std::path::Path;
 
 use host::{Diagnostic, Explain};
 use kubeadm::Context;
+use kubeadm::observed::this_node;
 use pki::BackupKey;
 use storage::{StorageError, Target};
 
@@ -19,6 +20,8 @@ pub(super) struct ProvenBackup {
     copy: Copy,
     key_fingerprint: String,
     nodes: usize,
+    /// Why it restores only on a node that exists. Only a local backup is proven all the same, because its disk must not fill up.
+    flaw: Option<Flaw>,
 }
 
 /// Why a backup is not proven.
@@ -65,7 +68,7 @@ impl ProvenBackup {
         key: &BackupKey,
     ) -> Option<Proof> {
         let (held, opened): (Result<bool, StorageError>, Proof) =
-            tokio::join!(target.holds(&copy.object, file), Self::open(context, copy, file, key));
+            tokio::join!(target.holds(&copy.object, file), Self::open(context, target, copy, file, key));
         match held {
             Ok(true) => Some(opened),
             Ok(false) => None,
@@ -73,34 +76,57 @@ impl ProvenBackup {
         }
     }
 
-    /// Proves a backup by fetching it.
+    /// Proves a backup at the target. One that is not in a directory is fetched.
     pub async fn of_stored(
         context: Context<'_>,
         target: &Target<'_>,
         copy: &Copy,
         key: &BackupKey,
     ) -> Result<Proof, BackupError> {
+        if let Some(file) = target.local_file(&copy.object) {
+            return Ok(Self::open(context, target, copy, &file, key).await);
+        }
         let directory = Schedule::directory(context);
         let file = directory.join(FETCHED_FILE);
         context.host.create_directories(&directory, 0o700)?;
         fetch(context, target, copy, &file).await?;
-        let proof = Self::open(context, copy, &file, key).await;
+        let proof = Self::open(context, target, copy, &file, key).await;
         context.host.remove_file(&file)?;
         Ok(proof)
     }
 
-    async fn open(context: Context<'_>, copy: &Copy, file: &Path, key: &BackupKey) -> Proof {
+    async fn open(
+        context: Context<'_>,
+        target: &Target<'_>,
+        copy: &Copy,
+        file: &Path,
+        key: &BackupKey,
+    ) -> Proof {
         let (backup, source) = BackupContents::verify(context, file, key).await.map_err(|e| Flaw::of(&e))?;
         check_cluster(&backup, copy)?;
-        EmptyHostPlan::for_former_address(context, &backup, &source).await.map_err(|e| Flaw::of(&e))?;
+        // A host of an external etcd has no files from which a control plane could be built.
+        let planned = if this_node::has_control_plane(context.host) {
+            EmptyHostPlan::for_former_address(context, &backup, &source).await.map(drop)
+        } else {
+            Ok(())
+        };
+        let flaw = match planned.map_err(|e| Flaw::of(&e)) {
+            Err(flaw @ Flaw::Unrestorable(_)) if target.is_local() => Some(flaw),
+            planned => planned.map(|()| None)?,
+        };
         let key_fingerprint = copy.key.clone().unwrap_or_else(|| key.fingerprint());
-        Ok(Self { copy: copy.clone(), key_fingerprint, nodes: backup.database.nodes().len() })
+        Ok(Self { copy: copy.clone(), key_fingerprint, nodes: backup.database.nodes().len(), flaw })
     }
 
     /// A proof without a backup, for the tests of decisions.
     #[cfg(test)]
     pub fn assumed(copy: &Copy) -> Self {
-        Self { copy: copy.clone(), key_fingerprint: copy.key.clone().unwrap_or_default(), nodes: 0 }
+        Self {
+            copy: copy.clone(),
+            key_fingerprint: copy.key.clone().unwrap_or_default(),
+            nodes: 0,
+            flaw: None,
+        }
     }
 
     pub fn copy(&self) -> &Copy {
@@ -116,6 +142,11 @@ impl ProvenBackup {
     pub fn nodes(&self) -> usize {
         self.nodes
     }
+}
+
+/// What is known against a backup.
+pub(super) fn flaw_of(proof: &Proof) -> Option<&Flaw> {
+    proof.as_ref().map_or_else(Some, |proven| proven.flaw.as_ref())
 }
 
 /// A backup must be of the cluster in whose folder it lies.

@@ -43,15 +43,15 @@ pub(super) struct Evidence<'a> {
     pub own: &'a BackupPolicy,
     /// The policy of the cluster; `None` if it could not be read.
     pub of_cluster: Option<&'a BackupPolicy>,
-    /// The ID of this node's etcd cluster.
-    pub etcd: &'a str,
+    /// The owner that the folder must have.
+    pub owner: Option<&'a str>,
     /// The folder, as it was listed after the backup had arrived.
     pub folder: &'a Folder,
 }
 
 impl<'a> DeletionPermit<'a> {
     pub fn grant(proven: &'a ProvenBackup, evidence: Evidence<'a>) -> Result<Self, Doubt> {
-        let Evidence { own, of_cluster, etcd, folder } = evidence;
+        let Evidence { own, of_cluster, owner, folder } = evidence;
         if own.cluster.as_ref() != Some(&proven.copy().object.folder)
             || !folder.copies.contains(proven.copy())
         {
@@ -64,7 +64,7 @@ impl<'a> DeletionPermit<'a> {
         if (&of_cluster.cluster, &of_cluster.key_fingerprint) != (&own.cluster, &own.key_fingerprint) {
             return Err(Doubt::Superseded);
         }
-        if folder.owner() != Some(etcd) {
+        if folder.owner() != owner {
             return Err(Doubt::OtherOwner);
         }
         // While the nodes get a new number one by one, none deletes what another would keep.
@@ -72,8 +72,9 @@ impl<'a> DeletionPermit<'a> {
         Ok(Self { proven, folder, keep: keep.max(1) })
     }
 
-    /// The backups that retention deletes, of those that have the key of the schedule: all but the newest, the proven one, and the
-    /// newest that has passed a drill. A backup from the future counts as the oldest. `opened_states` says which backups of
+    /// The backups that retention deletes, of those that have the key of the schedule: all but the newest, the proven one, the
+    /// newest that has passed a drill, and the newest that is not known to be unusable.
+    /// A backup from the future counts as the oldest. `opened_states` says which backups of
     /// version 1 have this key.
     pub fn outdated(&self, opened_states: &BTreeSet<String>, now: Timestamp) -> Result<Vec<&'a Copy>, Doubt> {
         let Self { proven, folder, keep } = *self;
@@ -85,8 +86,9 @@ impl<'a> DeletionPermit<'a> {
         copies.sort_by_key(|copy| !is_ahead(copy.time, now));
         let passed = copies.iter().copied().rfind(|copy| folder.has_passed(copy) == Some(true));
         let has_failed = copies.iter().any(|copy| folder.finding(copy) == Some(Finding::Failed));
+        let usable = copies.iter().copied().rfind(|copy| folder.finding(copy) != Some(Finding::Unusable));
         copies.truncate(copies.len().saturating_sub(keep));
-        copies.retain(|copy| *copy != proven.copy() && Some(*copy) != passed);
+        copies.retain(|copy| *copy != proven.copy() && Some(*copy) != passed && Some(*copy) != usable);
         // What fails a drill may be in all recent backups, so an older one may be the last that restores.
         if has_failed && passed.is_none() && !copies.is_empty() {
             Err(Doubt::FailedDrill)

@@ -1,32 +1,35 @@
-//! `etcd snapshot schedule --to`.
+//! `etcd snapshot schedule`.
 
 use std::ffi::OsString;
 use std::io::BufRead;
 use std::path::{Path, PathBuf};
 
 use host::service::ServiceManager;
-use host::{HostError, Observe, ShellWord};
+use host::{HostError, Observe, Secret, ShellWord};
 use jiff::Timestamp;
 use kubeadm::actions::unit::exposed;
 use kubeadm::context::question::{Question, confirm};
+use kubeadm::notes::Note;
 use kubeadm::observed::private_place;
 use kubeadm::situation::{BackupPolicy, BackupSituation};
 use kubeadm::{Context, Event};
+use pki::BackupKey;
 use storage::Address;
 
+use super::local::default_directory;
 use super::notes::{BackupNote, Seen};
 use super::proof::Flaw;
-use super::sender::Sender;
+use super::sender::{self, Sender};
 use super::settings::{keep_key, read_key, write};
 use super::{
-    BackupError, Copy, Drill, Folder, Ownership, Place, Schedule, Settings, membership, timers, unnamed_keys,
+    BackupError, Copy, Drill, Folder, Location, Ownership, Place, Schedule, Settings, membership,
+    snapshot_timer, timers, unnamed_keys,
 };
 
 const IDENTITY: &str = "age-identity.txt";
 /// What the administrator must know before agreeing to another key, on a node and in the plan of a cluster file.
 pub const KEY_CHANGE_CONSEQUENCES: &str = "If you change the key, new backups open only with the new one: store it away from the cluster, \
-    and give it to every control-plane node. The existing backups still need the former key, and stay until you delete them, unless a \
-    node still runs Kubewright 0.3.";
+    and give it to every control-plane node. The existing backups still need the former key, and stay until you delete them.";
 
 /// What the administrator agrees to, besides the settings.
 pub struct Consent<'a> {
@@ -53,13 +56,26 @@ pub struct Scheduled {
     pub identity: Option<PathBuf>,
 }
 
-/// Sends a backup if one is due, reads it back, and only then installs the timers. After a failure, an earlier schedule goes on.
-pub async fn begin(
+/// A schedule whose first backup has arrived. An earlier schedule still goes on.
+pub struct ProvenSchedule {
+    schedule: Schedule,
+    key: (BackupKey, Secret<String>),
+    seen: Option<Seen>,
+    proven: Copy,
+    flaw: Option<Flaw>,
+}
+
+/// Makes all checks, sends a backup if one is due, and reads it back.
+pub async fn prove(
     context: Context<'_>,
     settings: &Settings,
     consent: Consent<'_>,
-) -> Result<Scheduled, BackupError> {
+) -> Result<ProvenSchedule, BackupError> {
     check_files(context, settings)?;
+    if Location::of(&settings.place.to) == Location::Local {
+        // The checks below compare with the earlier schedule.
+        snapshot_timer::convert(context).await?;
+    }
     let (key, key_text) = read_key(context, &settings.key)?;
     let Settings { place, every_seconds, keep, drill_every_seconds, .. } = settings.clone();
     let mut policy = BackupPolicy {
@@ -69,17 +85,26 @@ pub async fn begin(
         drill_every_seconds,
         ..BackupPolicy::default()
     };
-    let timer = timers::sending(&policy);
+    let timer = timers::sending(context, &policy);
     let sender =
         Sender::prepare(context, &place.to, place.open(context, &timer.passed_on(context)?, true)?, &key)
             .await?;
     (policy.cluster, policy.key_fingerprint) = (Some(sender.cluster().into()), Some(key.fingerprint()));
 
-    let (situation, folder) = (membership::observe(context).await, sender.list().await?);
+    let situation = if policy.is_local() {
+        BackupSituation { own: BackupSituation::on_host(context).local, ..BackupSituation::default() }
+    } else {
+        membership::observe(context).await
+    };
+    let folder = sender.list().await?;
     let earlier = situation.policy().cloned();
-    refuse_other_cluster(context, &situation, sender.cluster(), consent.accepts_new_cluster)?;
+    refuse_other_cluster(&sender, &situation, consent.accepts_new_cluster)?;
     sender.check_owner(&folder, consent.ownership)?;
-    if let Some(former) = other_key(&sender, &situation, &folder).await? {
+    // The backups of the default schedule keep their key on this node, and their administrator has chosen none.
+    let replaces_default = earlier
+        .as_ref()
+        .is_some_and(|it| it.to != policy.to && Path::new(&it.to) == default_directory(context));
+    if !replaces_default && let Some(former) = other_key(&sender, &situation, &folder).await? {
         ask_about_key(
             context,
             &former,
@@ -91,29 +116,50 @@ pub async fn begin(
     policy.decided = time_of_decision(&policy, earlier.as_ref(), context.clock.now());
     timer.prove(context, &listing_command(&place, sender.cluster()))?;
     let (proven, flaw) = sender.send_first(&policy, folder).await?;
+    let Place { credentials, trust, .. } = place.clone();
+    let schedule = Schedule { policy, credentials, trust, given_key: settings.key.clone() };
+    Ok(ProvenSchedule {
+        schedule,
+        seen: sender.seen(Some(proven.time)),
+        key: (key.clone(), key_text),
+        proven,
+        flaw,
+    })
+}
 
-    // The last drill says nothing about the backups in another folder. Damaged settings are simply replaced.
-    let former_folder =
-        Schedule::load(context).unwrap_or_default().map(|former| (former.policy.to, former.policy.cluster));
-    keep_key(context, &key, &key_text)?;
-    let identity = key.is_derived().then(|| Schedule::directory(context).join(IDENTITY));
-    match identity {
-        Some(_) => write(context, IDENTITY, format!("{}\n", *key.identity().expose()).as_bytes())?,
-        None => drop(context.host.remove_file(&Schedule::directory(context).join(IDENTITY))?),
+impl ProvenSchedule {
+    /// Stores the schedule in place of the earlier one of its location, and installs the timers.
+    pub async fn begin(self, context: Context<'_>) -> Result<Scheduled, BackupError> {
+        let Self { schedule, key: (key, key_text), seen, proven, flaw } = self;
+        let (_lock, policy) = (sender::lock(context).await?, &schedule.policy);
+        // The last drill says nothing about the backups in another folder. Damaged settings are simply replaced.
+        let drilled =
+            || Schedule::main(context).unwrap_or_default().map(|it| (it.policy.to, it.policy.cluster));
+        let formerly_drilled = drilled();
+        keep_key(context, &key, &key_text)?;
+        schedule.save(context)?;
+        let is_main = drilled().is_some_and(|(to, _)| to == policy.to);
+        let identity = (is_main && key.is_derived()).then(|| Schedule::directory(context).join(IDENTITY));
+        if identity.is_some() {
+            write(context, IDENTITY, format!("{}\n", *key.identity().expose()).as_bytes())?;
+        } else if is_main {
+            context.host.remove_file(&Schedule::directory(context).join(IDENTITY))?;
+        }
+        seen.iter().for_each(|seen| seen.save(context));
+        if formerly_drilled.is_some() && formerly_drilled != drilled() {
+            Drill::NOTE.of(context).remove(context.host)?;
+        }
+        timers::begin(context)?;
+        if policy.is_local() {
+            Note::LocalBackupsOff.of(context).remove(context.host)?;
+        }
+        if membership::register(context, policy).await.is_none() {
+            context.tell(Event::warning(
+                "no API server has taken note of this schedule yet; no backup is deleted until one has",
+            ));
+        }
+        Ok(Scheduled { proven, flaw, key_fingerprint: key.fingerprint(), identity })
     }
-    let Place { credentials, trust, .. } = place;
-    Schedule { policy: policy.clone(), credentials, trust, given_key: settings.key.clone() }.save(context)?;
-    sender.note_folder(Some(proven.time));
-    if former_folder.is_some_and(|former| former != (policy.to.clone(), policy.cluster.clone())) {
-        Drill::NOTE.of(context).remove(context.host)?;
-    }
-    timers::begin(context, &policy)?;
-    if membership::register(context, &policy).await.is_none() {
-        context.tell(Event::warning(
-            "no API server has taken note of this schedule yet; no backup is deleted until one has",
-        ));
-    }
-    Ok(Scheduled { proven, flaw, key_fingerprint: key.fingerprint(), identity })
 }
 
 fn check_files(context: Context<'_>, settings: &Settings) -> Result<(), BackupError> {
@@ -149,14 +195,14 @@ fn require_trusted(host: &dyn Observe, program: &Path) -> Result<(), BackupError
 /// A schedule may be the only pointer to the backups of a cluster that has lost its data. A node may follow the others, though,
 /// once the administrator has accepted the loss there.
 fn refuse_other_cluster(
-    context: Context<'_>,
+    sender: &Sender<'_>,
     situation: &BackupSituation,
-    cluster: &str,
     is_accepted: bool,
 ) -> Result<(), BackupError> {
+    let cluster = sender.cluster();
     // The note stands in for settings of version 1, and for a schedule that was ended after the loss.
     let scheduled = match situation.policy().and_then(|policy| policy.cluster.clone()) {
-        None => Seen::load(context)?.map(|seen| seen.cluster),
+        None if !sender.target.is_local() => Seen::load(sender.context)?.map(|seen| seen.cluster),
         named => named,
     };
     match scheduled {

@@ -13,12 +13,15 @@ use kubeadm::{Context, Event};
 use serde_json::Value;
 use storage::{Object, StorageError};
 
-use super::folder::{Finding, is_young};
+use super::folder::{Finding, Mark, is_young};
 use super::notes::{BackupNote, Seen};
-use super::proof::{Flaw, ProvenBackup};
+use super::proof::{Flaw, ProvenBackup, flaw_of};
 use super::retention::{DeletionPermit, Evidence};
 use super::sender::Sender;
-use super::{BackupError, Copy, Destination, Folder, Ownership, Schedule, membership, unnamed_keys};
+use super::{
+    BackupError, Copy, Destination, Folder, Location, Ownership, Schedule, cluster_key, local, membership,
+    unnamed_keys,
+};
 use crate::etcd::snapshot::sealed;
 
 /// Keeps the timers of several nodes from sending at once.
@@ -33,6 +36,8 @@ pub enum Occasion {
     Now,
     /// A timer has fired. It does nothing if this or another node has done the work in time.
     Timer,
+    /// A restore is about to discard the data. Nothing is deleted, because the restore may need any backup.
+    BeforeRestore,
 }
 
 /// What a run has done.
@@ -64,8 +69,14 @@ pub async fn send(
 ) -> Result<Sent, BackupError> {
     let key = sealed::read_key(context.host, key_file)?;
     let sender = Sender::prepare(context, destination.address(), destination.open(context)?, &key).await?;
-    let mut schedule =
-        destination.schedule().map(|schedule| sender.confirm_schedule(schedule)).transpose()?;
+    let mut schedule = match destination {
+        Destination::Scheduled(schedule) => Some(sender.confirm_schedule(schedule)?),
+        Destination::Once(schedule) => {
+            let policy = BackupPolicy { cluster: Some(sender.cluster().into()), ..schedule.policy.clone() };
+            Some(Schedule { policy, ..schedule.clone() })
+        }
+        Destination::Named(_) => None,
+    };
     let mut of_cluster = None;
     if let Some(schedule) = &mut schedule {
         of_cluster = membership::register(context, &schedule.policy).await;
@@ -83,11 +94,13 @@ pub async fn send(
     let run =
         Run { sender, policy: schedule.map(|it| it.policy), has_api_server: of_cluster.is_some(), occasion };
     let folder = match run.sender.list().await {
-        Err(BackupError::Storage(source)) => return Err(run.keep_back(source).await),
+        Err(BackupError::Storage(source)) if !run.sender.target.is_local() => {
+            return Err(run.keep_back(source).await);
+        }
         listed => listed?,
     };
     run.sender.check_owner(&folder, ownership)?;
-    if folder.owner() != Some(run.sender.etcd()) {
+    if folder.owner() != run.sender.owner() {
         run.sender.claim(&folder).await?;
     }
     run.note(&folder);
@@ -100,11 +113,14 @@ pub async fn send(
         )));
         sent.stored.extend(run.sender.rescue(former).await?);
     }
-    if occasion == Occasion::Now {
+    if occasion != Occasion::Timer {
         return run.deliver(folder, sent).await;
     }
     if run.waiting()?.is_none() && !run.is_due(&folder).await? {
         return Ok(sent);
+    }
+    if run.sender.target.is_local() {
+        return run.deliver(folder, sent).await;
     }
     let Ok(lease) = take_turn(context, run.every()).await else { return Ok(sent) };
     let sent = async { run.deliver(run.sender.list().await?, sent).await }.await;
@@ -148,7 +164,7 @@ impl Run<'_> {
     /// The backup that has not reached the target. One with another key was meant for another target, or is outdated.
     fn waiting(&self) -> Result<Option<Copy>, HostError> {
         let has_key = |copy: &Copy| copy.key.as_ref().is_none_or(|key| *key == self.sender.key.fingerprint());
-        Ok(self.sender.outbox().waiting()?.filter(has_key))
+        Ok(self.sender.waiting(self.sender.cluster())?.filter(has_key))
     }
 
     /// The note is about the folder of the schedule, so neither another cluster nor another target overwrites it. A node without
@@ -156,17 +172,19 @@ impl Run<'_> {
     fn note(&self, folder: &Folder) {
         let is_of_schedule = match &self.policy {
             Some(_) => self.lost_cluster().is_none(),
-            None => matches!(Schedule::load(self.sender.context), Ok(None)),
+            None => matches!(Schedule::load(self.sender.context, Location::Remote), Ok(None)),
         };
-        if is_of_schedule {
-            self.sender.note_folder(folder.newest(self.sender.now()).map(|copy| copy.time));
+        if is_of_schedule
+            && let Some(seen) = self.sender.seen(folder.newest(self.sender.now()).map(|copy| copy.time))
+        {
+            seen.save(self.sender.context);
         }
     }
 
     async fn is_due(&self, folder: &Folder) -> Result<bool, BackupError> {
         let (context, now) = (self.sender.context, self.sender.now());
         let every = self.every();
-        if self.occasion == Occasion::Now || folder.young(every, None, now).is_none() {
+        if self.occasion != Occasion::Timer || folder.young(every, None, now).is_none() {
             return Ok(true);
         }
         // With encrypted ConfigMaps, a backup is unusable if no API server has responded. So one gets a second try.
@@ -213,38 +231,80 @@ impl Run<'_> {
             sent.stored.push(copy.object);
         }
         if self.is_due(&folder).await? {
-            let copy = sender.take(self.policy.as_ref()).await?;
+            let copy = self.take_with_room(&mut sent.removed).await?;
             let (listed, proof) = sender.store(&copy).await?;
+            if self.occasion == Occasion::BeforeRestore {
+                sender.mark(sender.cluster(), Mark::name(sender.now(), Finding::Discarded, copy.time)).await;
+            }
             (folder, last) = (listed, Some((copy.object.name.clone(), proof)));
             sent.stored.push(copy.object);
         }
         self.note(&folder);
         let Some((name, proof)) = last else { return Ok(sent) };
-        match proof {
-            // The warning about the lost data says all that matters.
-            _ if self.lost_cluster().is_some() => {}
-            Ok(proven) => sent.removed = self.prune(&proven, &folder).await,
-            Err(Flaw::Unchecked(reason)) => {
-                sender.context.tell(Event::warning(format!(
-                    "{name} could not be checked, so older backups stay: {reason}"
-                )));
+        // The warning about the lost data says all that matters.
+        if self.lost_cluster().is_none() {
+            sent.flaw = flaw_of(&proof).cloned();
+            if let (Ok(proven), Some(policy)) = (&proof, self.deleting_policy()) {
+                sent.removed.extend(self.prune(proven, &folder, policy).await);
             }
-            Err(flaw) => sent.flaw = Some(flaw),
+        }
+        if sender.target.is_local()
+            && let Err(e) = cluster_key::share(sender.context).await
+        {
+            sender.warn("a new control-plane node may get another key for its backups", &e);
         }
         // Credentials need not have the right to see uploads.
         let _ = sender.target.sweep(sender.cluster(), |other| Copy::is_name(other) && *other <= *name).await;
         Ok(sent)
     }
 
-    /// Deletes what the schedule does not keep, and returns it. A doubt or a refusal is only a warning.
-    async fn prune(&self, proven: &ProvenBackup, folder: &Folder) -> Vec<Object> {
-        let (sender, Some(own)) = (&self.sender, &self.policy) else { return Vec::new() };
+    /// The policy by which this run deletes backups, if it may.
+    fn deleting_policy(&self) -> Option<&BackupPolicy> {
+        self.policy.as_ref().filter(|_| self.occasion != Occasion::BeforeRestore)
+    }
+
+    /// Takes a backup. In a directory that lacks the room, the oldest backups make way: in the default one all but the newest, because
+    /// etcd needs that disk, and in the user's only those that the new backup would displace anyway.
+    async fn take_with_room(&self, removed: &mut Vec<Object>) -> Result<Copy, BackupError> {
+        let (sender, context, directory) = (&self.sender, self.sender.context, Path::new(self.sender.place));
+        let is_default = directory == local::default_directory(context);
+        loop {
+            let taken = async {
+                if is_default && self.occasion == Occasion::Timer {
+                    sender.require_no_threshold(directory).await?;
+                }
+                sender.take(self.policy.as_ref()).await
+            };
+            let (error, policy) = match (taken.await, self.deleting_policy()) {
+                (Err(error), Some(policy)) if error.is_full() && policy.is_local() => (error, policy),
+                (taken, _) => return taken,
+            };
+            let folder = sender.list().await?;
+            let own: Vec<&Copy> =
+                folder.copies.iter().filter(|copy| copy.key == policy.key_fingerprint).collect();
+            let keep = if is_default { own.len() } else { policy.keep }.saturating_sub(1);
+            let Some(newest) = own.last() else { return Err(error) };
+            let Ok(proven) = ProvenBackup::of_stored(context, &sender.target, newest, sender.key).await?
+            else {
+                return Err(error);
+            };
+            let deleted = self.prune(&proven, &folder, &BackupPolicy { keep, ..policy.clone() }).await;
+            if deleted.is_empty() {
+                return Err(error);
+            }
+            removed.extend(deleted);
+        }
+    }
+
+    /// Deletes what a policy does not keep, and returns it. A doubt or a refusal is only a warning.
+    async fn prune(&self, proven: &ProvenBackup, folder: &Folder, own: &BackupPolicy) -> Vec<Object> {
+        let sender = &self.sender;
         if folder.copies.len() <= own.keep {
             return Vec::new();
         }
         // Another node may have got a new key while this backup was sent.
         let of_cluster = membership::register(sender.context, own).await;
-        let evidence = Evidence { own, of_cluster: of_cluster.as_ref(), etcd: sender.etcd(), folder };
+        let evidence = Evidence { own, of_cluster: of_cluster.as_ref(), owner: sender.owner(), folder };
         let deleted = async {
             let permit = DeletionPermit::grant(proven, evidence).map_err(BackupError::Doubt)?;
             let opened_states = unnamed_keys::opened_states(sender, folder).await;

@@ -8,30 +8,29 @@ use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
 use cluster::etcd::Client;
 use cluster::etcd::snapshot::archive::SavedFile;
 use cluster::kube::{Deadline, Poll};
-use host::{Diagnostic, Explain, Lock, Secret};
+use host::{Diagnostic, Explain, HostError, Lock, Secret};
 use jiff::Timestamp;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::actions::etcd::space;
 use kubeadm::actions::etcd::take::{Form, take};
-use kubeadm::context::event::Notice;
-use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::observed::encryption::hash;
 use kubeadm::observed::etcd::access;
 use kubeadm::observed::manifest::{Manifest, certificates_dir};
 use kubeadm::observed::{restored, this_node};
-use kubeadm::situation::{BackupPolicy, Operation};
+use kubeadm::situation::{BackupPolicy, Operation, SERVER_TIMEOUT};
 use kubeadm::{Context, Event};
 use pki::BackupKey;
 use serde_json::json;
 use storage::{Deletion, Object, Target};
+use tokio::time::timeout;
 
 use super::folder::{Finding, Mark, STATE_DIGITS, put_mark};
 use super::notes::{BackupNote, Seen};
 use super::outbox::Outbox;
-use super::proof::{Flaw, Proof, ProvenBackup};
+use super::proof::{Flaw, Proof, ProvenBackup, flaw_of};
 use super::{BackupError, Copy, Folder, Schedule, cluster_uid};
 use crate::etcd::disk_thresholds;
-use crate::etcd::snapshot::{Kept, SaveError, SealError, sealed};
+use crate::etcd::snapshot::{Kept, SaveError, SealError, node_files};
 
 const LOCK: &str = "/run/kubewright-backup.lock";
 /// How long a run waits for another on the same node, such as that of the timer.
@@ -69,13 +68,12 @@ impl<'a> Sender<'a> {
         target: Target<'a>,
         key: &'a BackupKey,
     ) -> Result<Self, BackupError> {
-        if !this_node::has_control_plane(context.host) {
+        let has_member = || EtcdMemberHost::observe_any(context.host).map(|member| member.is_some());
+        if !(this_node::has_control_plane(context.host) || target.is_local() && has_member()?) {
             return Err(SealError::NoControlPlane.into());
         }
         Operation::EtcdSend.check(context).await?;
-        let holder = format!("etcd snapshot send (process {})", std::process::id());
-        let lock = async || context.host.lock(Path::new(LOCK), &holder);
-        let _lock = Poll::shared().retry(Deadline::after(LOCK_TIMEOUT), lock).await?;
+        let _lock = lock(context).await?;
         let (member, own) =
             Poll::shared().retry(Deadline::after(LEADER_TIMEOUT), async || identify(context).await).await?;
         Ok(Self { context, place, target, key, member, own, _lock })
@@ -83,7 +81,7 @@ impl<'a> Sender<'a> {
 
     /// Confirms, under the lock, that a schedule is still the node's, and completes one of version 1.
     pub fn confirm_schedule(&self, schedule: &Schedule) -> Result<Schedule, BackupError> {
-        let mut stored = Schedule::load(self.context)?.ok_or(BackupError::NoSchedule)?;
+        let mut stored = Schedule::load(self.context, schedule.location())?.ok_or(BackupError::NoSchedule)?;
         if (stored.place(), stored.policy.decided) != (schedule.place(), schedule.policy.decided) {
             return Err(BackupError::Rescheduled);
         }
@@ -103,9 +101,14 @@ impl<'a> Sender<'a> {
         &self.own.cluster
     }
 
-    /// The ID of the etcd cluster.
-    pub fn etcd(&self) -> &str {
-        &self.own.etcd
+    /// The owner that this cluster's folder must have: the ID of the etcd cluster. A directory has none.
+    pub fn owner(&self) -> Option<&str> {
+        (!self.target.is_local()).then_some(&self.own.etcd)
+    }
+
+    /// The backup of a cluster that has not reached the target. A directory has none, because backups are written in place.
+    pub fn waiting(&self, cluster: &str) -> Result<Option<Copy>, HostError> {
+        if self.target.is_local() { Ok(None) } else { Outbox::of(self.context, cluster).waiting() }
     }
 
     pub fn outbox(&self) -> Outbox<'_> {
@@ -120,7 +123,7 @@ impl<'a> Sender<'a> {
     /// of the owner knows that its cluster was restored in place.
     pub fn check_owner(&self, folder: &Folder, ownership: Ownership) -> Result<(), BackupError> {
         if ownership == Ownership::Respect
-            && let Some(owner) = folder.owner().filter(|owner| *owner != self.etcd())
+            && let Some(owner) = folder.owner().filter(|owner| Some(*owner) != self.owner())
             && Seen::load(self.context)?
                 .unwrap_or_default()
                 .etcd_of(&folder.cluster)
@@ -133,33 +136,35 @@ impl<'a> Sender<'a> {
 
     /// Makes this etcd cluster the owner of the folder.
     pub async fn claim(&self, folder: &Folder) -> Result<(), BackupError> {
-        put_mark(self.context, &self.target, self.cluster(), folder.claim(self.etcd(), self.now())).await
+        let Some(owner) = self.owner() else { return Ok(()) };
+        put_mark(self.context, &self.target, self.cluster(), folder.claim(owner, self.now())).await
     }
 
-    /// Notes that this etcd cluster owns the folder of the schedule, and when the newest backup there was made.
-    pub fn note_folder(&self, newest: Option<Timestamp>) {
+    /// The note that this etcd cluster owns the folder of the remote schedule, and when the newest backup there was made.
+    pub fn seen(&self, newest: Option<Timestamp>) -> Option<Seen> {
+        self.owner()?;
         // A note that cannot be read now may be the only memory of earlier clusters.
-        let Ok(seen) = Seen::load(self.context) else { return };
-        let Seen { cluster, etcd, mut earlier, .. } = seen.unwrap_or_else(|| self.own.clone());
+        let Seen { cluster, etcd, mut earlier, .. } =
+            Seen::load(self.context).ok()?.unwrap_or_else(|| self.own.clone());
         earlier.insert(cluster, etcd);
         earlier.remove(self.cluster());
-        Seen { newest, earlier, ..self.own.clone() }.save(self.context);
+        Some(Seen { newest, earlier, ..self.own.clone() })
     }
 
     /// A digest of what a backup must match to be of use: the version, the CAs, the keys of Secrets and of backups, and the etcd
     /// cluster, which a restore replaces.
     pub fn state(&self) -> Result<String, BackupError> {
         let host = self.context.host;
-        let api_server = Manifest::read(host, Component::KubeApiServer)?.ok_or(SealError::NoControlPlane)?;
+        let api_server = Manifest::read(host, Component::KubeApiServer)?;
         let mut digests = vec![
-            hash(api_server.image().unwrap_or_default().as_bytes()),
+            hash(api_server.as_ref().and_then(Manifest::image).unwrap_or_default().as_bytes()),
             hash(self.key.identity().expose().as_bytes()),
             self.own.etcd.clone(),
         ];
         for path in ROOTS
             .iter()
             .map(|name| certificates_dir(host).join(name))
-            .chain(api_server.file(ENCRYPTION_ARGUMENT))
+            .chain(api_server.and_then(|it| it.file(ENCRYPTION_ARGUMENT)))
         {
             digests.push(hash(Secret::new(host.read(&path)?.unwrap_or_default()).expose()));
         }
@@ -167,21 +172,29 @@ impl<'a> Sender<'a> {
         Ok(digest.chars().skip(digest.len() - STATE_DIGITS).collect())
     }
 
-    /// Makes a backup in the outbox, in place of an earlier one.
+    /// Makes a backup: in its place in a directory, or else in the outbox, in place of an earlier one.
     pub async fn take(&self, policy: Option<&BackupPolicy>) -> Result<Copy, BackupError> {
         let (context, host, outbox) = (self.context, self.context.host, self.outbox());
-        outbox.keep_only(outbox.waiting()?.as_ref().map(|copy| copy.object.name.as_str()))?;
+        if self.target.is_local() {
+            self.target.create_folder(self.cluster())?;
+            self.target.sweep(self.cluster(), Copy::is_name).await?;
+        } else {
+            outbox.keep_only(outbox.waiting()?.as_ref().map(|copy| copy.object.name.as_str()))?;
+        }
         let state = self.state()?;
-        let (mut kept, left) = sealed::of_node(context).await?;
-        left.into_iter().for_each(|path| context.tell(Notice::from(EtcdNotice::NotKept(path)).into()));
+        let mut kept =
+            if this_node::has_control_plane(host) { node_files(context).await? } else { Vec::new() };
         kept.push(Kept::generated(restored::saved_cluster_uid(context), self.cluster()));
+        let policy = policy.filter(|policy| !policy.is_local());
         kept.extend(
             policy.map(|it| Kept::generated(restored::saved_backup_policy(context), &json!(it).to_string())),
         );
         let files: Vec<SavedFile> = kept.iter().map(Kept::saved).collect();
         let (time, site) = (self.now(), EtcdMemberHost::observe_any(host)?);
         let name = Copy::name(time, &state, &self.key.fingerprint());
-        let (file, data) = (outbox.file(&name), site.as_ref().map(|it| it.directory.as_path()));
+        let object = Object { folder: self.cluster().into(), name, size: 0, version: None };
+        let file = self.target.local_file(&object).unwrap_or_else(|| outbox.file(&object.name));
+        let data = site.as_ref().map(|it| it.directory.as_path());
         take(host, &self.member, &file, Form::Archive(self.key.identity(), &files, time), data)
             .await
             .map_err(SaveError::from)?;
@@ -189,13 +202,24 @@ impl<'a> Sender<'a> {
             host.remove_file(&file)?;
             return Err(BackupError::Changed);
         }
-        outbox.keep_only(Some(&name))?;
-        let copy = outbox.waiting()?.ok_or_else(|| SealError::Missing { path: file.clone() })?;
-        self.warn_of_thresholds(file.parent().unwrap_or(&file), copy.object.size);
+        let copy = host.info(&file)?.and_then(|info| Copy::of(&Object { size: info.size, ..object }));
+        let copy = copy.ok_or_else(|| SealError::Missing { path: file.clone() })?;
+        if !self.target.is_local() {
+            outbox.keep_only(Some(&copy.object.name))?;
+            self.warn_of_thresholds(file.parent().unwrap_or(&file), copy.object.size);
+        }
         Ok(copy)
     }
 
-    /// A backup matters more than the kubelet's thresholds, so it only warns. Reading it back may need its `size` once more.
+    /// Fails if another backup in a directory would make the kubelet delete images or evict Pods.
+    pub async fn require_no_threshold(&self, directory: &Path) -> Result<(), BackupError> {
+        let size =
+            self.member.status().await.map_err(SaveError::from)?.db_size.try_into().unwrap_or_default();
+        let crossed = disk_thresholds::crossed_by(self.context.host, directory, size)?;
+        crossed.map_or(Ok(()), |crossed| Err(BackupError::Threshold(crossed.to_string())))
+    }
+
+    /// A remote backup matters more than the kubelet's thresholds, so it only warns. Reading it back may need its `size` once more.
     fn warn_of_thresholds(&self, directory: &Path, size: u64) {
         match disk_thresholds::crossed_by(self.context.host, directory, size) {
             Ok(None) => {}
@@ -206,8 +230,34 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// Moves a backup from its outbox to the target, and proves it. Returns the folder with it.
+    /// Brings a backup to the target, proves it, and marks what was found. Returns the folder with it.
     pub async fn store(&self, copy: &Copy) -> Result<(Folder, Proof), BackupError> {
+        let cluster = copy.object.folder.as_str();
+        let (listed, proof) = if self.target.is_local() {
+            let proof = ProvenBackup::of_stored(self.context, &self.target, copy, self.key).await?;
+            (self.target.list(Some(cluster)).await?, proof)
+        } else {
+            self.upload(copy).await?
+        };
+        let folder = Folder::of(cluster, &listed);
+        if let Some(nodes) =
+            proof.as_ref().ok().map(ProvenBackup::nodes).filter(|it| *it > 0 && folder.nodes() != Some(*it))
+        {
+            self.mark(cluster, Folder::count_of_nodes(nodes, copy.time)).await;
+        }
+        let finding = match flaw_of(&proof) {
+            Some(Flaw::Unrestorable(_)) => Finding::Unusable,
+            // A backup with another key, which has waited on this node, is not suspect.
+            Some(Flaw::Unchecked(_)) if copy.key == Some(self.key.fingerprint()) => Finding::Unchecked,
+            _ => return Ok((folder, proof)),
+        };
+        self.mark(cluster, Mark::name(self.now(), finding, copy.time)).await;
+        // Retention has to see the mark.
+        Ok((if proof.is_ok() { self.list().await? } else { folder }, proof))
+    }
+
+    /// Moves a backup from its outbox to the target, and proves it. Returns the files of its folder.
+    async fn upload(&self, copy: &Copy) -> Result<(Vec<Object>, Proof), BackupError> {
         let (context, cluster) = (self.context, copy.object.folder.as_str());
         let (outbox, name) = (Outbox::of(context, cluster), &copy.object.name);
         let file = outbox.file(name);
@@ -225,21 +275,7 @@ impl<'a> Sender<'a> {
             return Err(BackupError::Unlisted { place: self.place.into(), name: name.clone() });
         };
         outbox.clear()?;
-        let folder = Folder::of(cluster, &listed);
-        match &proof {
-            Ok(proven) if proven.nodes() > 0 && folder.nodes() != Some(proven.nodes()) => {
-                self.mark(cluster, Folder::count_of_nodes(proven.nodes(), copy.time)).await;
-            }
-            Err(Flaw::Unrestorable(_)) => {
-                self.mark(cluster, Mark::name(self.now(), Finding::Unusable, copy.time)).await
-            }
-            // A backup with another key, which has waited on this node, is not suspect.
-            Err(Flaw::Unchecked(_)) if copy.key == Some(self.key.fingerprint()) => {
-                self.mark(cluster, Mark::name(self.now(), Finding::Unchecked, copy.time)).await;
-            }
-            _ => {}
-        }
-        Ok((folder, proof))
+        Ok((listed, proof))
     }
 
     /// `None` if the target hands out other bytes than it was given.
@@ -273,7 +309,7 @@ impl<'a> Sender<'a> {
             ));
         }
         // After a restore, a backup that has waited on this node may be the only one with the last writes of the original.
-        if let Some(waiting) = self.outbox().waiting()? {
+        if let Some(waiting) = self.waiting(self.cluster())? {
             self.store(&waiting).await.map(drop)?;
             self.context.tell(Event::warning(format!(
                 "{} had waited on this node, and is at the target now. If the cluster was restored from an older backup, this one has later writes",
@@ -283,20 +319,22 @@ impl<'a> Sender<'a> {
         let young =
             folder.young(policy.every(), Some(&self.state()?), self.now()).filter(|copy| copy.key.is_some());
         if let Some(copy) = young
-            && ProvenBackup::of_stored(self.context, &self.target, copy, self.key).await?.is_ok()
+            && ProvenBackup::of_stored(self.context, &self.target, copy, self.key)
+                .await
+                .map(|proof| flaw_of(&proof).is_none())?
         {
             return Ok((copy.clone(), None));
         }
         let copy = self.take(Some(policy)).await?;
         match self.store(&copy).await?.1 {
             Err(flaw @ Flaw::Unchecked(_)) => Err(BackupError::Flawed { name: copy.object.path(), flaw }),
-            proof => Ok((copy, proof.err())),
+            proof => Ok((copy, flaw_of(&proof).cloned())),
         }
     }
 
     /// Sends the backup of a lost cluster that still waits on this node. It is the newest that there is.
     pub async fn rescue(&self, cluster: &str) -> Result<Option<Object>, BackupError> {
-        let Some(copy) = Outbox::of(self.context, cluster).waiting()? else { return Ok(None) };
+        let Some(copy) = self.waiting(cluster)? else { return Ok(None) };
         let folder = Folder::of(cluster, &self.target.list(Some(cluster)).await?);
         match self.check_owner(&folder, Ownership::Respect) {
             Err(BackupError::OtherOwner { .. }) => return Ok(None),
@@ -305,7 +343,7 @@ impl<'a> Sender<'a> {
         self.store(&copy).await.map(|_| Some(copy.object))
     }
 
-    async fn mark(&self, cluster: &str, name: String) {
+    pub async fn mark(&self, cluster: &str, name: String) {
         if let Err(e) = put_mark(self.context, &self.target, cluster, name).await {
             self.warn("other nodes do not learn what this backup holds", &e);
         }
@@ -323,6 +361,18 @@ impl<'a> Sender<'a> {
     pub fn warn(&self, what: &str, error: &dyn Explain) {
         self.context.tell(Event::warning(format!("{what}: {}", Diagnostic::of(error).one_line())));
     }
+}
+
+/// Takes the node's lock for backups.
+pub(super) async fn lock(context: Context<'_>) -> Result<Lock, HostError> {
+    let holder = format!("etcd snapshot send (process {})", std::process::id());
+    let attempt = async || context.host.lock(Path::new(LOCK), &holder);
+    Poll::shared().retry(Deadline::after(LOCK_TIMEOUT), attempt).await
+}
+
+/// Whether a backup could be taken from this node now.
+pub(super) async fn has_leader(context: Context<'_>) -> bool {
+    matches!(timeout(SERVER_TIMEOUT, identify(context)).await, Ok(Ok(_)))
 }
 
 /// A member with a leader, and the IDs of its cluster. A member that is cut off would send old data as the newest.

@@ -12,11 +12,37 @@ use kubeadm::situation::names::{BACKUP_TIMER, BACKUPS, DRILL_TIMER};
 use kubeadm::situation::{BackupPolicy, BackupSituation};
 use pki::BackupKey;
 use serde::{Deserialize, Serialize};
-use storage::{Access, Target};
+use storage::{Access, Address, Target};
 
 use super::notes::{BackupNote, Seen};
 use super::{BackupError, Copy, Drill};
 use crate::etcd::snapshot::sealed;
+
+/// The time between two drills of remote backups, unless the administrator names another.
+pub const DEFAULT_DRILL_INTERVAL: Duration = Duration::from_hours(24);
+
+/// Which of a node's two schedules is meant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Location {
+    /// The schedule whose target is away from the node.
+    Remote,
+    /// The schedule whose target is a directory.
+    Local,
+}
+
+impl Location {
+    /// The schedule that has a target with this address.
+    pub fn of(address: &str) -> Self {
+        if matches!(address.parse(), Ok(Address::Directory(_))) { Self::Local } else { Self::Remote }
+    }
+
+    fn note(self) -> Note {
+        match self {
+            Self::Remote => Note::BackupSchedule,
+            Self::Local => Note::LocalBackupSchedule,
+        }
+    }
+}
 
 /// A target, and what opens it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,6 +88,8 @@ pub struct Schedule {
 pub enum Destination {
     /// That of this node's schedule. It is reached as the timer reaches it, whoever runs the command.
     Scheduled(Schedule),
+    /// That of a schedule that holds for one run, and is not stored.
+    Once(Schedule),
     /// One that the user has named. It is reached with the user's environment.
     Named(Place),
 }
@@ -96,20 +124,41 @@ impl Settings {
 }
 
 impl Schedule {
-    /// `None` if this node sends no backups.
-    pub fn load(context: Context<'_>) -> Result<Option<Self>, BackupError> {
+    /// `None` if this node has no such schedule.
+    pub fn load(context: Context<'_>, location: Location) -> Result<Option<Self>, BackupError> {
         let damaged = |path, e: serde_json::Error| BackupError::Settings { path, reason: e.to_string() };
-        let loaded = Note::BackupSchedule.of(context).load::<Self>(context.host);
+        let loaded = location.note().of(context).load::<Self>(context.host);
         let Some(mut schedule) = loaded.map_err(|e| e.into_error(damaged))? else { return Ok(None) };
         // Version 1 has the cluster only in this note.
-        if schedule.policy.cluster.is_none() {
+        if schedule.policy.cluster.is_none() && location == Location::Remote {
             schedule.policy.cluster = Seen::load(context)?.map(|seen| seen.cluster);
         }
         Ok(Some(schedule))
     }
 
+    /// The schedule that commands use unless a target is named: the remote one, or else the local one.
+    pub fn main(context: Context<'_>) -> Result<Option<Self>, BackupError> {
+        match Self::load(context, Location::Remote)? {
+            None => Self::load(context, Location::Local),
+            remote => Ok(remote),
+        }
+    }
+
+    /// The schedules that can be read, the main one first.
+    pub fn readable(context: Context<'_>) -> Vec<Self> {
+        [Location::Remote, Location::Local]
+            .into_iter()
+            .filter_map(|it| Self::load(context, it).ok()?)
+            .collect()
+    }
+
+    /// Which of the node's schedules this is.
+    pub fn location(&self) -> Location {
+        Location::of(&self.policy.to)
+    }
+
     pub(super) fn save(&self, context: Context<'_>) -> Result<(), HostError> {
-        Note::BackupSchedule.of(context).save(context.host, self)
+        self.location().note().of(context).save(context.host, self)
     }
 
     /// The target, and what opens it.
@@ -139,20 +188,20 @@ impl Schedule {
 
     /// The file with the key for a backup: a former key that this node has kept, or else that of the schedule.
     pub(super) fn key_file_for(&self, context: Context<'_>, copy: &Copy) -> PathBuf {
-        let kept =
-            copy.key.as_ref().map(|key| kept_key_file(context, key)).filter(|file| context.host.exists(file));
-        kept.unwrap_or_else(|| self.key_file(context))
+        kept_key_for(context, copy).unwrap_or_else(|| self.key_file(context))
     }
 
-    /// Completes settings of version 1 with their key and, if no note names it, their cluster. The time of their decision stays
-    /// unknown, so they give way to every other.
+    /// Completes settings that lack their cluster or, in version 1, their key. The time of their decision stays unknown, so they
+    /// give way to every other.
     pub(super) fn migrate(&mut self, context: Context<'_>, cluster: &str) -> Result<(), BackupError> {
+        let mut completed = self.clone();
         if self.policy.key_fingerprint.is_none() {
             let (key, text) = read_key(context, &self.given_key)?;
             keep_key(context, &key, &text)?;
-            let mut completed = self.clone();
             completed.policy.key_fingerprint = Some(key.fingerprint());
-            completed.policy.cluster.get_or_insert_with(|| cluster.into());
+        }
+        completed.policy.cluster.get_or_insert_with(|| cluster.into());
+        if completed != *self {
             completed.save(context)?;
             *self = completed;
         }
@@ -176,7 +225,7 @@ impl Destination {
     /// The address of the target.
     pub fn address(&self) -> &str {
         match self {
-            Self::Scheduled(schedule) => &schedule.policy.to,
+            Self::Scheduled(schedule) | Self::Once(schedule) => &schedule.policy.to,
             Self::Named(place) => &place.to,
         }
     }
@@ -184,7 +233,7 @@ impl Destination {
     /// The schedule, unless the user has named the target.
     pub fn schedule(&self) -> Option<&Schedule> {
         match self {
-            Self::Scheduled(schedule) => Some(schedule),
+            Self::Scheduled(schedule) | Self::Once(schedule) => Some(schedule),
             Self::Named(_) => None,
         }
     }
@@ -198,7 +247,7 @@ impl Destination {
     pub fn open<'a>(&self, context: Context<'a>) -> Result<Target<'a>, BackupError> {
         match self {
             Self::Named(place) => place.open(context, &context.outbound_proxies()?, false),
-            Self::Scheduled(schedule) => {
+            Self::Scheduled(schedule) | Self::Once(schedule) => {
                 schedule.place().open(context, &passed_on(context, BACKUP_TIMER, &[DRILL_TIMER])?, true)
             }
         }
@@ -206,8 +255,13 @@ impl Destination {
 }
 
 /// Where a node keeps a key that a schedule was given. Former keys stay there, for the backups that need them.
-fn kept_key_file(context: Context<'_>, fingerprint: &str) -> PathBuf {
+pub(super) fn kept_key_file(context: Context<'_>, fingerprint: &str) -> PathBuf {
     Schedule::directory(context).join(BackupSituation::name_of_kept_key(fingerprint))
+}
+
+/// This node's copy of the key that a backup needs, if it has one.
+pub(super) fn kept_key_for(context: Context<'_>, copy: &Copy) -> Option<PathBuf> {
+    copy.key.as_ref().map(|key| kept_key_file(context, key)).filter(|file| context.host.exists(file))
 }
 
 /// Reads a key together with its text, so that both are of one moment.

@@ -3,6 +3,7 @@
 use host::Host;
 use host::files::FileSpec;
 use host::local::LocalHost;
+use kubeadm::Context;
 use kubeadm::notes::Note;
 use kubeadm::situation::{BackupPolicy, BackupSituation};
 use kubeadm::testbed::damaged_notes::{Harm, damage_in_turn};
@@ -77,7 +78,7 @@ fn settings_notes_and_names_of_version_2_open() {
     }
     let folder = folder_of_version(2);
     let load = async |context: Context<'_>| {
-        let schedule = Schedule::load(context).unwrap().unwrap();
+        let schedule = Schedule::load(context, Location::Remote).unwrap().unwrap();
         assert_eq!(BackupSituation::on_host(context).own.as_ref(), Some(&schedule.policy));
         assert!(schedule.key_file(context).ends_with(format!("backup/key-{KEY_OF_VERSION_2}")));
         assert!(Seen::load(context).unwrap().unwrap().etcd_of(CLUSTER_OF_VERSION_2).is_some());
@@ -97,12 +98,12 @@ fn settings_of_version_1_keep_the_key_that_their_file_has_at_the_first_run() {
     machine.file("/var/lib/kubewright/backup/settings.json", of_version(1, "settings.json"));
     machine.file("/root/backup.key", of_version(2, "key"));
     let migrate = async |context: Context<'_>| {
-        Schedule::load(context).unwrap().unwrap().migrate(context, CLUSTER).unwrap();
+        Schedule::load(context, Location::Remote).unwrap().unwrap().migrate(context, CLUSTER).unwrap();
         context
             .host
             .write_file(&FileSpec::new("/root/backup.key".as_ref(), 0o600, &of_version(1, "key")))
             .unwrap();
-        let mut schedule = Schedule::load(context).unwrap().unwrap();
+        let mut schedule = Schedule::load(context, Location::Remote).unwrap().unwrap();
         schedule.migrate(context, "another").unwrap();
         assert_eq!(schedule.policy.cluster.as_deref(), Some(CLUSTER));
         read_key(context.host, &schedule.key_file(context)).unwrap().fingerprint()
@@ -116,8 +117,9 @@ fn settings_and_notes_of_version_1_open() {
     for name in ["settings.json", "seen.json", "drill.json"] {
         machine.file(&format!("/var/lib/kubewright/backup/{name}"), stored(&format!("backup/{name}")));
     }
-    let load =
-        async |context: Context<'_>| (Schedule::load(context), Seen::load(context), Drill::load(context));
+    let load = async |context: Context<'_>| {
+        (Schedule::load(context, Location::Remote), Seen::load(context), Drill::load(context))
+    };
     let (settings, seen, drill) = Testbed::new(machine).run(load).0;
     let schedule = settings.unwrap().unwrap();
     let (place, BackupPolicy { every_seconds, keep, cluster, .. }) = (schedule.place(), schedule.policy);
@@ -141,7 +143,10 @@ fn the_names_of_version_1_say_what_a_folder_holds() {
 #[test]
 fn damaged_settings_and_notes_mean_what_the_table_says() {
     damage_in_turn(Note::BackupSchedule, &stored("backup/settings.json"), async |context| {
-        Schedule::load(context).map(|it| it.is_some())
+        Schedule::load(context, Location::Remote).map(|it| it.is_some())
+    });
+    damage_in_turn(Note::LocalBackupSchedule, &of_version(2, "settings.json"), async |context| {
+        Schedule::load(context, Location::Local).map(|it| it.is_some())
     });
     damage_in_turn(Note::BackupsSeen, &stored("backup/seen.json"), async |context| {
         Seen::load(context).map(|it| it.is_some())
@@ -156,6 +161,6 @@ fn damaged_settings_and_notes_mean_what_the_table_says() {
 fn settings_of_version_1_do_not_lose_their_cluster_to_a_failed_read() {
     let mut machine = Harm::Unreadable.machine(Note::BackupsSeen, b"");
     machine.file("/var/lib/kubewright/backup/settings.json", stored("backup/settings.json"));
-    let loaded = Testbed::new(machine).run(async |context| Schedule::load(context)).0;
+    let loaded = Testbed::new(machine).run(async |context| Schedule::load(context, Location::Remote)).0;
     assert!(matches!(loaded, Err(BackupError::Host(host::HostError::Unreadable { .. }))), "{loaded:?}");
 }

@@ -1,4 +1,4 @@
-//! `etcd snapshot unschedule`, for a schedule with a target.
+//! `etcd snapshot unschedule`.
 
 use std::path::PathBuf;
 
@@ -9,19 +9,20 @@ use kubeadm::{Context, Event};
 use tokio::time::timeout;
 
 use super::notes::{BackupNote, Seen};
-use super::{Schedule, cluster_uid, membership, timers};
+use super::{Location, Schedule, cluster_uid, local, membership, snapshot_timer, timers};
 use crate::etcd::snapshot::sealed::read_key;
 
 /// Removes the timers and the settings, and returns whether there was a schedule. The backups stay, and so does what may be the
 /// only way to them: a key that the administrator's file lacks, and the UID of a cluster that has lost its data.
 ///
-/// With its last sender, the cluster wants no backups any more. If the user may only mean local snapshots (`has_ended_snapshots`), a
-/// node without a schedule leaves that wish alone.
-pub async fn end(context: Context<'_>, has_ended_snapshots: bool) -> Result<bool, HostError> {
+/// With its last sender, the cluster wants no remote backups any more. A node that has only a local schedule leaves that
+/// wish alone.
+pub async fn end(context: Context<'_>) -> Result<bool, HostError> {
     let (host, directory) = (context.host, Schedule::directory(context));
     // Damaged settings are removed too, and then every key stays.
-    let schedule = Schedule::load(context).unwrap_or_default();
-    let mut staying = only_copies_of_keys(context, schedule.as_ref())?;
+    let schedules = Schedule::readable(context);
+    let has = |location| schedules.iter().any(|schedule| schedule.location() == location);
+    let mut staying = only_copies_of_keys(context, &schedules)?;
     for file in &staying {
         context.tell(Event::warning(format!(
             "{} stays, because backups may need this key, and your key file does not have it; delete it once you have it elsewhere",
@@ -41,7 +42,8 @@ pub async fn end(context: Context<'_>, has_ended_snapshots: bool) -> Result<bool
             staying.push(Seen::NOTE.of(context).path());
         }
     }
-    let were_there = timers::end(context)?;
+    let had_snapshots = snapshot_timer::end(context)?;
+    let were_there = timers::end(context)? || had_snapshots;
     for path in host.list(&directory)?.unwrap_or_default().iter().map(|name| directory.join(name)) {
         match host.info(&path)? {
             _ if staying.contains(&path) => {}
@@ -49,21 +51,22 @@ pub async fn end(context: Context<'_>, has_ended_snapshots: bool) -> Result<bool
             _ => drop(host.remove_file(&path)?),
         }
     }
-    if staying.is_empty() {
-        host.remove_tree(&directory, KeepTop::Remove)?;
-    }
-    if this_node::has_control_plane(host) && (schedule.is_some() || !has_ended_snapshots) {
-        resign(context, schedule.is_some()).await;
+    local::turn_off(context)?;
+    if this_node::has_control_plane(host)
+        && (has(Location::Remote) || !(has(Location::Local) || had_snapshots))
+    {
+        resign(context, has(Location::Remote)).await;
     }
     Ok(were_there)
 }
 
-fn only_copies_of_keys(context: Context<'_>, schedule: Option<&Schedule>) -> Result<Vec<PathBuf>, HostError> {
+fn only_copies_of_keys(context: Context<'_>, schedules: &[Schedule]) -> Result<Vec<PathBuf>, HostError> {
     let directory = Schedule::directory(context);
     // What `cluster apply` has brought is in this directory and goes with it, but the operator's machine has it.
-    let given = schedule.and_then(|schedule| read_key(context.host, &schedule.given_key).ok());
+    let given: Vec<_> =
+        schedules.iter().filter_map(|it| read_key(context.host, &it.given_key).ok()).collect();
     let kept = BackupSituation::kept_keys(context)?;
-    let only_here = kept.iter().filter(|key| given.as_ref().is_none_or(|given| !given.has_fingerprint(key)));
+    let only_here = kept.iter().filter(|key| given.iter().all(|given| !given.has_fingerprint(key)));
     Ok(only_here.map(|key| directory.join(BackupSituation::name_of_kept_key(key))).collect())
 }
 
@@ -79,7 +82,7 @@ async fn resign(context: Context<'_>, had_schedule: bool) {
         context.say(format!("These nodes still send backups: {}.", others.join(", ")));
     } else if let Some(policy) = before.policy() {
         context.tell(Event::warning(format!(
-            "the cluster gets no more backups, and nothing will report that. Those in {} stay. To start them again: {}",
+            "the cluster gets no more remote backups, and nothing will report that. Those in {} stay. To start them again: {}",
             policy.to,
             policy.schedule_command()
         )));

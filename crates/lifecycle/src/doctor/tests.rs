@@ -41,7 +41,6 @@ use super::own_node::OwnNode;
 use super::system_pod::SystemPod;
 use super::unseen::{self, FailedObservations};
 use super::{causes, rules};
-use crate::etcd::snapshot::scheduled::Backups;
 use crate::etcd::utility::UtilityShortage;
 use crate::function_check::FunctionReport;
 use crate::readdress::Whereabouts;
@@ -119,8 +118,7 @@ fn healthy() -> Case {
             is_etcd_slow: false,
             unseen: Vec::new(),
             certificates: Certificates::default(),
-            backups: None,
-            copies: None,
+            backups: Vec::new(),
             under_way: None,
             situation: Default::default(),
             has_control_plane: false,
@@ -488,15 +486,14 @@ fn etcd_of(members: u64) -> Option<Result<ClusterStatus, String>> {
 }
 
 #[test]
-fn one_member_without_snapshots_is_told() {
-    let has_note = |case: Case| faults(case).iter().any(|fault| fault.code.0 == "doctor.no-backup");
-    let case = |members, backups| {
+fn a_cluster_without_a_remote_target_gets_one_note_whatever_its_size() {
+    let notes = |members, remote| {
         let mut case = healthy();
-        case.status.etcd = etcd_of(members);
-        case.status.backups = backups;
-        case
+        (case.status.etcd, case.status.has_control_plane) = (etcd_of(members), true);
+        let backups = &mut case.status.situation.backups;
+        (backups.local, backups.own, backups.of_cluster) =
+            (Some(Default::default()), remote, Some(Default::default()));
+        faults(case).iter().filter(|fault| fault.code.0 == "doctor.no-backup").count()
     };
-    let backups = Backups { directory: "/backups".into(), newest: Some(now()), ..Backups::default() };
-    assert!(has_note(case(1, None)));
-    assert!(!has_note(case(1, Some(backups))) && !has_note(case(3, None)));
+    assert_eq!([notes(1, None), notes(3, None), notes(1, Some(Default::default()))], [1, 1, 0]);
 }

@@ -50,7 +50,7 @@ pub(super) fn list(look: &Look<'_>) -> Vec<String> {
     unseen.extend(status.unseen.iter().cloned());
     let unreadable = status.situation.backups.unreadable.iter();
     unseen.extend(unreadable.map(|reason| format!("the backups of this node: {reason}")));
-    if status.copies.as_ref().is_some_and(|copies| copies.is_cluster_unseen) {
+    if status.backups.iter().any(|copies| copies.is_cluster_unseen) {
         unseen.push("whether etcd still holds the cluster of the backups".to_owned());
     }
     unseen.extend(look.objects.iter().flat_map(|objects| objects.load.unseen()));

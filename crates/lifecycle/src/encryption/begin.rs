@@ -9,6 +9,7 @@ use cluster::artifacts::static_pod::Component;
 use cluster::etcd::kms::Socket;
 use jiff::Timestamp;
 use kubeadm::actions::components::disruption::Outage;
+use kubeadm::context::backup_first::BackupFirst;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::encryption::{Cipher, Provider, ProviderChoice, hash};
 use kubeadm::observed::manifest::Manifest;
@@ -33,6 +34,8 @@ pub struct ChangeRequest<'a> {
     pub limits: Limits,
     pub is_confirmed: bool,
     pub answers: &'a mut dyn BufRead,
+    /// Comes before a new change, and not before one that is resumed.
+    pub backup: BackupFirst<'a>,
 }
 
 /// Starts a change and carries it out as far as this node can. An unfinished change is resumed if it has the same goal,
@@ -41,7 +44,7 @@ pub async fn begin(
     context: Context<'_>,
     request: ChangeRequest<'_>,
 ) -> Result<EncryptionOutcome, EncryptionError> {
-    let ChangeRequest { wanted, limits, is_confirmed, answers } = request;
+    let ChangeRequest { wanted, limits, is_confirmed, answers, backup } = request;
     if let EncryptionGoal::Enable { provider: Some(ProviderChoice::Kms(endpoint)), .. } = &wanted
         && Socket::parse(endpoint).is_none()
     {
@@ -94,6 +97,7 @@ pub async fn begin(
     warn(&site, &target, used.as_ref()).await?;
     let question = question(&plan.wanted, (&first, &target), restarts, unfinished.is_some());
     confirm(context, &Question::new(&question), is_confirmed, answers)?;
+    backup.await?;
     if !plan.store(&site).await? {
         return Err(EncryptionError::Overtaken);
     }

@@ -10,6 +10,7 @@ mod begin;
 mod earlier_values;
 mod error;
 mod first_key;
+mod former_keys;
 mod keyring;
 mod plan;
 pub mod requests;

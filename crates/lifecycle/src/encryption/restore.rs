@@ -1,7 +1,7 @@
 //! The keys that a snapshot needs, for `etcd restore`.
 //!
 //! A snapshot from before a rotation needs a key that the cluster has dropped. The restoring node borrows it from the files that were
-//! saved with the snapshot, rewrites the objects with the current key, and drops it again. So the other nodes need no further key.
+//! saved with the snapshot, or from its former keys. It rewrites the objects with the current key, and drops it again. So the other nodes need no further key.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,6 +24,7 @@ use kubeadm::{Context, Event};
 use super::EncryptionError;
 use super::abort::remove_plan;
 use super::earlier_values::clear_databases_or_warn;
+use super::former_keys;
 use super::keyring::{Keyring, SECRETS};
 use super::resources::Storage;
 use super::rewrite::rewrite;
@@ -73,9 +74,9 @@ pub(crate) async fn check_node(
     });
     let loan = match used {
         Some(own) if own.is_managed() => {
-            let mut wider = own.keyring()?;
+            let (mut wider, saved) = (own.keyring()?, [saved, &former_keys::load(context)?].concat());
             let borrowed =
-                borrow(&mut wider, manifest, |key| snapshot.values().any(|(_, it)| it.key == *key), saved)
+                borrow(&mut wider, manifest, |key| snapshot.values().any(|(_, it)| it.key == *key), &saved)
                     .map_err(|fault| own.unusable(fault))?;
             available.extend(borrowed);
             Some(Loan { wider: wider.render().map_err(|fault| own.unusable(fault))?, own })
@@ -245,8 +246,9 @@ async fn loan_for_etcd(
     saved: &Saved,
 ) -> Result<Option<Loan>, EncryptionError> {
     let (present, needed) = (own.keyring()?, site.needed_keys().await?);
-    let mut wider = present.clone();
-    let borrowed = borrow(&mut wider, &site.manifest()?, |key| needed.keys().any(|it| it.key == *key), saved);
+    let (mut wider, saved) = (present.clone(), [saved, &former_keys::load(site.context)?].concat());
+    let borrowed =
+        borrow(&mut wider, &site.manifest()?, |key| needed.keys().any(|it| it.key == *key), &saved);
     let mut is_needed = !borrowed.map_err(|fault| own.unusable(fault))?.is_empty();
     let missing: Vec<_> = needed.into_iter().filter(|(it, _)| !wider.has(&it.key)).collect();
     if !missing.is_empty() {

@@ -22,6 +22,7 @@ use tokio::time::sleep;
 
 use super::EncryptionError;
 use super::earlier_values::{clear_databases, clear_databases_or_warn, delete_upgrade_copies, warn_of_logs};
+use super::former_keys;
 use super::keyring::Keyring;
 use super::plan::{Plan, Step};
 use super::rewrite::rewrite;
@@ -169,6 +170,7 @@ async fn take_step(
         } else {
             forget_uploaded(site).await?;
         }
+        former.iter().try_for_each(|former| former_keys::keep(context, former.expose(), now))?;
         // Keys that a restore has borrowed are the plan's from now on.
         Note::KeysBeforeRestore.of(context).remove(context.host)?;
         context.host.write_file(&FileSpec::new(&site.path, 0o600, plan.file()))?;

@@ -63,11 +63,11 @@ pub async fn observe(context: Context<'_>) -> Result<Option<Survivor>, RestoreEr
     let live = answers()
         .find(|(member, _)| member.name == site.name)
         .and_then(|(_, answer)| answer.status.header?.revision.try_into().ok());
-    let contents = site.contents(context.host);
+    let (contents, backups) = (site.contents(context.host), BackupSituation::on_host(context));
     Ok(Some(Survivor {
         cluster: contents.as_ref().and_then(|it| it.cluster_uid()).map(String::from),
         revision: live.or(contents.filter(|it| it.has_cluster()).map(|it| it.revision)),
-        scheduled_cluster: BackupSituation::on_host(context).own.and_then(|policy| policy.cluster),
+        scheduled_cluster: backups.own.or(backups.local).and_then(|policy| policy.cluster),
         working_voters: working,
         responding: answers().map(|(member, _)| member.name.clone()).collect(),
         keeps_data_inside: site.beside(context.host, STAGE)?.parent()

@@ -47,6 +47,7 @@ use kubeadm::actions::etcd::member_host::{EtcdMemberHost, kubelet, start_control
 use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::certs::NodeCertificates;
 use kubeadm::certs::copies::AdminCopies;
+use kubeadm::context::backup_first::BackupFirst;
 use kubeadm::observed::this_node;
 use kubeadm::situation::{Operation, Permit, responding_server};
 use kubeadm::{Context, Event};
@@ -63,6 +64,7 @@ pub use request::{ReaddressRequest, relocation_of};
 pub(crate) use whereabouts::Whereabouts;
 pub use whereabouts::require_sole_kubelet;
 
+use crate::backup::{self, Irreversible};
 use crate::drift::{Edit, own_changes};
 use crate::endpoint::{self, proxy};
 use crate::kubelet_serving::forget_addresses;
@@ -80,7 +82,7 @@ pub struct Remainder {
 
 /// Carries out a whole plan.
 pub async fn readdress(context: Context<'_>, plan: &ReaddressPlan) -> Result<Remainder, ReaddressError> {
-    let mut moving = Move::begin(context, plan).await?;
+    let mut moving = Move::begin(context, plan, backup::before(context, Irreversible::Move)).await?;
     moving.switch().await?;
     let objects = moving.finish().await?;
     Ok(Remainder { certificates: moving.end().await?, objects })
@@ -134,7 +136,11 @@ pub struct Move<'a> {
 
 impl<'a> Move<'a> {
     /// Notes the move, and adds the new addresses to the certificates.
-    pub async fn begin(context: Context<'a>, plan: &ReaddressPlan) -> Result<Self, ReaddressError> {
+    pub async fn begin(
+        context: Context<'a>,
+        plan: &ReaddressPlan,
+        backup: BackupFirst<'_>,
+    ) -> Result<Self, ReaddressError> {
         let permit = Permit::on_host(context, Operation::Readdress)?;
         // A killed run may have got further since the plan was made.
         let present = MoveNote::load(context)?.filter(|note| note.relocation == plan.note.relocation);
@@ -145,6 +151,7 @@ impl<'a> Move<'a> {
         }
         plan.require_signer()?;
         let certificates = NodeCertificates::load(context, this.is_running().await?).await?;
+        backup.await?;
         this.note.save(context)?;
         certificates.set(&this.note.next_certificates(&certificates.addresses()?))?;
         Ok(this)

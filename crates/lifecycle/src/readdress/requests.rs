@@ -1,6 +1,7 @@
 //! What `cluster apply` asks of a node while addresses change.
 
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::context::backup_first::without_backup;
 use serde::{Deserialize, Serialize};
 
 use super::error::ReaddressError;
@@ -68,7 +69,7 @@ impl Request for CheckMoveOutage {
     }
 }
 
-/// See [`Move::begin`].
+/// See [`Move::begin`]. One backup has preceded the moves of all nodes.
 #[derive(Serialize, Deserialize)]
 pub struct BeginMove(pub ReaddressPlan);
 
@@ -78,7 +79,7 @@ impl Request for BeginMove {
     const DOING: &str = MOVING;
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
-        Ok(Move::begin(agent.context, &self.0).await.map(drop)?)
+        Ok(Move::begin(agent.context, &self.0, without_backup()).await.map(drop)?)
     }
 }
 

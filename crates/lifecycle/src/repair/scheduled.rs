@@ -8,8 +8,7 @@ use jiff::Timestamp;
 use kubeadm::{Context, Event};
 
 use super::sources::FileSource;
-use crate::backup::{self, BackupError, Catalog, Copy, Destination, Schedule, WaitingBackup};
-use crate::etcd::snapshot::scheduled;
+use crate::backup::{self, BackupError, Catalog, Copy, Destination, Location, Schedule, WaitingBackup};
 
 /// The file, in the state directory, into which a backup is fetched.
 const DOWNLOAD: &str = "repair.tar.age";
@@ -23,26 +22,19 @@ pub(super) struct ScheduledBackup {
 
 enum BackupPlace {
     OnNode(PathBuf),
-    AtTarget(Copy),
+    AtTarget(Box<Destination>, Copy),
 }
 
 /// Whether this node has a schedule whose backups have its files.
 pub(super) fn exists(context: Context<'_>) -> bool {
-    matches!(Schedule::load(context), Ok(Some(_)))
-        || scheduled::with_keys(context).is_ok_and(|all| !all.is_empty())
+    !Schedule::readable(context).is_empty()
 }
 
 /// Lists the backups, the newest first. What cannot be listed is a warning, because other sources may do.
 pub(super) async fn list(context: Context<'_>) -> Vec<ScheduledBackup> {
     let mut all = Vec::new();
-    let local = scheduled::with_keys(context).map_err(BackupError::from).map(|snapshots| {
-        all.extend(snapshots.into_iter().map(|(time, file, key_file)| ScheduledBackup {
-            time,
-            place: BackupPlace::OnNode(file),
-            key_file,
-        }))
-    });
-    for error in [local, add_remote(context, &mut all).await].into_iter().filter_map(Result::err) {
+    for location in [Location::Local, Location::Remote] {
+        let Err(error) = add(context, location, &mut all).await else { continue };
         context.tell(Event::warning(format!(
             "the backups cannot be listed: {}",
             Diagnostic::of(&error).one_line()
@@ -52,9 +44,14 @@ pub(super) async fn list(context: Context<'_>) -> Vec<ScheduledBackup> {
     all
 }
 
-async fn add_remote(context: Context<'_>, all: &mut Vec<ScheduledBackup>) -> Result<(), BackupError> {
-    let Some(schedule) = Schedule::load(context)? else { return Ok(()) };
-    for WaitingBackup { time, file, .. } in WaitingBackup::observe(context)? {
+async fn add(
+    context: Context<'_>,
+    location: Location,
+    all: &mut Vec<ScheduledBackup>,
+) -> Result<(), BackupError> {
+    let Some(schedule) = Schedule::load(context, location)? else { return Ok(()) };
+    let waiting = if location == Location::Remote { WaitingBackup::observe(context)? } else { Vec::new() };
+    for WaitingBackup { time, file, .. } in waiting {
         all.push(ScheduledBackup {
             time,
             place: BackupPlace::OnNode(file),
@@ -64,7 +61,8 @@ async fn add_remote(context: Context<'_>, all: &mut Vec<ScheduledBackup>) -> Res
     let destination = Destination::Scheduled(schedule);
     let catalog = Catalog::observe(context, &destination, destination.scheduled_cluster()).await?;
     for copy in catalog.folders.iter().flat_map(|folder| &folder.copies) {
-        let place = BackupPlace::AtTarget(copy.clone());
+        let remote = || BackupPlace::AtTarget(destination.clone().into(), copy.clone());
+        let place = catalog.target.local_file(&copy.object).map_or_else(remote, BackupPlace::OnNode);
         all.extend(catalog.kept_key(copy).map(|key_file| ScheduledBackup {
             time: copy.time,
             place,
@@ -79,13 +77,13 @@ impl ScheduledBackup {
     pub async fn open(&self, context: Context<'_>) -> Option<FileSource> {
         let (name, file) = match &self.place {
             BackupPlace::OnNode(file) => (file.display().to_string(), file.clone()),
-            BackupPlace::AtTarget(copy) => (copy.object.name.clone(), context.state_directory.join(DOWNLOAD)),
+            BackupPlace::AtTarget(_, copy) => {
+                (copy.object.name.clone(), context.state_directory.join(DOWNLOAD))
+            }
         };
         let opened = async {
-            if let BackupPlace::AtTarget(copy) = &self.place {
+            if let BackupPlace::AtTarget(destination, copy) = &self.place {
                 context.say(format!("Fetching {name}."));
-                let destination =
-                    Destination::Scheduled(Schedule::load(context)?.ok_or(BackupError::NoSchedule)?);
                 backup::fetch(context, &destination.open(context)?, copy, &file).await?;
             }
             Ok::<_, BackupError>(FileSource::of_backup(

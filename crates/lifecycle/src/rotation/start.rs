@@ -22,6 +22,7 @@ use super::record::Record;
 use super::run::{Run, begin};
 use super::state::NodeState;
 use super::{Phase, Root, RotationError, RotationOutcome, etcd_hosts, published, transfer};
+use crate::backup::{self, Irreversible};
 use crate::etcd::hosts::notes_file;
 
 /// The options of `start`.
@@ -54,6 +55,7 @@ pub async fn start(
         context.say(announcement(&state.keys.roots(), &members, &separate));
         warn_of_manager(&node, &client).await?;
         confirm(context, &Question::new("Start the rotation?"), request.is_agreed, answers)?;
+        backup::before(context, Irreversible::Rotation).await?;
         published::remove_uploaded_certificates(&client).await?;
         node.save(&state)?;
     }

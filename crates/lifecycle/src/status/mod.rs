@@ -20,7 +20,6 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::backup::{self, Copies};
-use crate::etcd::snapshot::scheduled::{self, Backups};
 
 pub use kubeadm::context::lock::Holder;
 pub use members::{Component, Node};
@@ -54,10 +53,8 @@ pub struct Status {
     pub unseen: Vec<String>,
     /// This node's certificates.
     pub certificates: Certificates,
-    /// `None` if no snapshots are scheduled on this machine.
-    pub backups: Option<Backups>,
-    /// `None` if this machine sends no copies away.
-    pub copies: Option<Copies>,
+    /// The backups of each schedule of this machine, the main one first.
+    pub backups: Vec<Copies>,
     /// The command that is changing this machine now.
     pub under_way: Option<Holder>,
     /// The features that are on, and what is unfinished or does not fit.
@@ -86,7 +83,7 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
     let (has_control_plane, missing) = this_host::control_plane(context.host);
     let client = client(context, request).await;
     let server = client.as_ref().ok().map(|client| client.address());
-    let (situation, (cluster, is_cluster_slow), ((etcd, etcd_unseen), is_etcd_slow), certificates, backups) = tokio::join!(
+    let (situation, (cluster, is_cluster_slow), ((etcd, etcd_unseen), is_etcd_slow), certificates) = tokio::join!(
         Situation::observe_within(context, request.patience.max(SERVER_TIMEOUT)),
         timed(request.patience, async {
             match client {
@@ -100,7 +97,6 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
         within(request.patience, async {
             Ok(this_host::certificates(context, request, has_control_plane).await)
         }),
-        scheduled::observe(context, request.patience),
     );
     let mut unseen = Vec::new();
     match &certificates {
@@ -108,8 +104,6 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
         Ok(_) => unseen.push("the certificates of this node: they cannot be read".into()),
         Err(reason) => unseen.push(format!("the certificates of this node: {reason}")),
     }
-    let unread = backups.as_ref().err().map(|e| Diagnostic::of(e).one_line());
-    unseen.extend(unread.map(|reason| format!("the scheduled snapshots: {reason}")));
     Status {
         kubeconfig: request.kubeconfig.clone(),
         server,
@@ -120,9 +114,8 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
         etcd_unseen,
         unseen,
         certificates: certificates.unwrap_or_default(),
-        backups: backups.unwrap_or_default(),
         // `sftp` would hold up the other requests.
-        copies: backup::observe(context, request.patience).await,
+        backups: backup::observe(context, request.patience).await,
         under_way: lock::under_way(context.host),
         situation,
         has_control_plane,

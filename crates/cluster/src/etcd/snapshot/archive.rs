@@ -119,12 +119,7 @@ impl Read for Reader<'_> {
 
 impl Seek for Reader<'_> {
     fn seek(&mut self, place: SeekFrom) -> io::Result<u64> {
-        let offset = match place {
-            SeekFrom::Start(offset) => Some(offset),
-            SeekFrom::Current(step) => self.offset.checked_add_signed(step),
-            SeekFrom::End(step) => self.source.size().checked_add_signed(step),
-        };
-        self.offset = offset.ok_or(io::ErrorKind::InvalidInput)?;
+        self.offset = pki::seek_offset(place, self.offset, self.source.size())?;
         Ok(self.offset)
     }
 }

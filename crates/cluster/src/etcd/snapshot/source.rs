@@ -1,10 +1,12 @@
 //! Reads a snapshot's original bytes from a file, decrypting them if necessary.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
-use host::Observe;
-use pki::{BackupKey, StreamError, StreamOpener};
+use host::{HostError, Observe};
+use pki::{AGE_MAGIC, BackupKey, SEALED_MAGIC, SealedReader, StreamError, seek_offset};
 
 use super::archive::{self, SavedFile};
 use super::{SnapshotError, TrailingHash};
@@ -19,30 +21,57 @@ pub struct Source<'a> {
     /// The path with symlinks resolved.
     file: PathBuf,
     size: u64,
-    encrypted: Option<Encrypted>,
+    /// The plaintext of an encrypted file.
+    decrypted: Option<Box<dyn Plaintext + 'a>>,
+    /// The last failure to read the file, which a reader of plaintext reports only as an `io::Error`.
+    failure: Rc<Cell<Option<HostError>>>,
     /// Where the snapshot begins in an archive.
     start: u64,
     files: Vec<SavedFile>,
 }
 
-struct Encrypted {
-    opener: StreamOpener,
-    /// The last decrypted chunk, cached because the next read is usually for the next page.
-    recent: RefCell<Part>,
+/// What an encrypted file holds, in either format.
+trait Plaintext {
+    /// The size in bytes. This decrypts the last part, so it fails for a truncated file.
+    fn size(&self) -> io::Result<u64>;
+    /// Fills a buffer from an offset on.
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 }
 
-#[derive(Default)]
-struct Part {
-    /// The chunk's offset in the snapshot.
-    start: u64,
-    content: Vec<u8>,
+impl<R: Read + Seek> Plaintext for RefCell<R> {
+    fn size(&self) -> io::Result<u64> {
+        self.borrow_mut().seek(SeekFrom::End(0))
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let mut reader = self.borrow_mut();
+        reader.seek(SeekFrom::Start(offset))?;
+        reader.read_exact(buffer)
+    }
 }
 
-impl Part {
-    /// Returns the chunk's bytes from a snapshot offset on.
-    fn rest(&self, offset: u64) -> &[u8] {
-        let skipped = offset.checked_sub(self.start).and_then(|skipped| usize::try_from(skipped).ok());
-        skipped.and_then(|skipped| self.content.get(skipped..)).unwrap_or_default()
+/// An encrypted file, as the libraries read it.
+struct Ciphertext<'a> {
+    host: &'a dyn Observe,
+    file: PathBuf,
+    size: u64,
+    offset: u64,
+    failure: Rc<Cell<Option<HostError>>>,
+}
+
+impl Read for Ciphertext<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let part = self.host.read_part(&self.file, self.offset, buffer.len());
+        let part = part.map_err(|e| self.failure.set(Some(e))).map_err(|()| io::ErrorKind::Other)?;
+        self.offset += part.len() as u64;
+        part.as_slice().read(buffer)
+    }
+}
+
+impl Seek for Ciphertext<'_> {
+    fn seek(&mut self, place: SeekFrom) -> io::Result<u64> {
+        self.offset = seek_offset(place, self.offset, self.size)?;
+        Ok(self.offset)
     }
 }
 
@@ -54,12 +83,13 @@ impl<'a> Source<'a> {
         key: impl FnOnce() -> Result<Option<BackupKey>, E>,
     ) -> Result<Self, E> {
         let plain = Self::plain(host, path)?;
-        let beginning = plain.read(0, StreamOpener::HEADER)?;
-        if !StreamOpener::recognizes(&beginning) {
+        let beginning = plain.read(0, AGE_MAGIC.len())?;
+        let is_age = beginning == AGE_MAGIC;
+        if !is_age && !beginning.starts_with(SEALED_MAGIC) {
             return Ok(plain);
         }
         let key = key()?.ok_or_else(|| SnapshotError::Encrypted { path: path.into() })?;
-        Ok(plain.decrypted(&key, &beginning)?)
+        Ok(plain.decrypt(&key, is_age)?)
     }
 
     /// Opens a file without checking for encryption.
@@ -67,16 +97,23 @@ impl<'a> Source<'a> {
         let missing = || SnapshotError::Missing { path: path.into() };
         let file = host.canonical(path)?.ok_or_else(missing)?;
         let size = host.info(&file)?.ok_or_else(missing)?.size;
-        Ok(Self { host, path: path.into(), file, size, encrypted: None, start: 0, files: Vec::new() })
+        let (path, failure) = (path.into(), Rc::default());
+        Ok(Self { host, path, file, size, decrypted: None, failure, start: 0, files: Vec::new() })
     }
 
-    fn decrypted(mut self, key: &BackupKey, beginning: &[u8]) -> Result<Self, SnapshotError> {
-        let opener = StreamOpener::new(key, beginning, self.size).map_err(|e| self.sealed(e))?;
-        self.size = opener.content_size();
-        self.encrypted = Some(Encrypted { opener, recent: RefCell::default() });
-        // Read the last byte now, so that a truncated file is rejected before any of it is used.
-        self.read(self.size.saturating_sub(1), 1)?;
-        if StreamOpener::is_age(beginning) {
+    fn decrypt(mut self, key: &BackupKey, is_age: bool) -> Result<Self, SnapshotError> {
+        let (file, failure) = (self.file.clone(), self.failure.clone());
+        let input = Ciphertext { host: self.host, file, size: self.size, offset: 0, failure };
+        let plaintext: Box<dyn Plaintext + 'a> = if is_age {
+            Box::new(RefCell::new(key.decrypt(BufReader::new(input)).map_err(|e| self.error(e))?))
+        } else {
+            Box::new(RefCell::new(
+                SealedReader::new(key.certificate_key(), input).map_err(|e| self.error(e))?,
+            ))
+        };
+        self.size = plaintext.size().map_err(|_| self.error(StreamError::NoEnd))?;
+        self.decrypted = Some(plaintext);
+        if is_age {
             let (snapshot, files) = archive::index(&self)?;
             (self.start, self.size, self.files) = (snapshot.start, snapshot.end - snapshot.start, files);
         }
@@ -88,8 +125,11 @@ impl<'a> Source<'a> {
         &self.files
     }
 
-    fn sealed(&self, source: StreamError) -> SnapshotError {
-        SnapshotError::Sealed { path: self.path.clone(), source }
+    /// Blames the content of the file only if it could be read.
+    fn error(&self, source: StreamError) -> SnapshotError {
+        self.failure
+            .take()
+            .map_or_else(|| SnapshotError::Sealed { path: self.path.clone(), source }, Into::into)
     }
 
     /// Returns the path as it was given.
@@ -102,33 +142,22 @@ impl<'a> Source<'a> {
         self.size
     }
 
+    /// Whether the file needs a key.
     pub fn is_encrypted(&self) -> bool {
-        self.encrypted.is_some()
+        self.decrypted.is_some()
     }
 
     /// Reads `length` bytes at `offset`, or fewer at the end of the snapshot.
     pub(super) fn read(&self, offset: u64, length: usize) -> Result<Vec<u8>, SnapshotError> {
-        let Some(Encrypted { opener, recent }) = &self.encrypted else {
+        let Some(plaintext) = &self.decrypted else {
             return Ok(self.host.read_part(&self.file, offset, length)?);
         };
-        let end = offset.saturating_add(length as u64).min(self.size) + self.start;
-        let (mut found, mut offset) = (Vec::new(), offset.saturating_add(self.start));
-        let mut recent = recent.borrow_mut();
-        while offset < end {
-            if recent.rest(offset).is_empty() {
-                let place = opener.place(offset);
-                let length = usize::try_from(place.end - place.start).unwrap_or_default();
-                let part = self.host.read_part(&self.file, place.start, length)?;
-                let content = opener.open(offset, part).map_err(|e| self.sealed(e))?;
-                *recent = Part { start: opener.start(offset), content };
-            }
-            let part = recent.rest(offset);
-            let part = &part[..part.len().min(usize::try_from(end - offset).unwrap_or(usize::MAX))];
-            if part.is_empty() {
-                break;
-            }
-            found.extend_from_slice(part);
-            offset += part.len() as u64;
+        let length =
+            usize::try_from(self.size.saturating_sub(offset)).map_or(length, |left| left.min(length));
+        let mut found = vec![0; length];
+        if length > 0 {
+            let offset = offset + self.start;
+            plaintext.read_at(offset, &mut found).map_err(|_| self.error(StreamError::Part { offset }))?;
         }
         Ok(found)
     }

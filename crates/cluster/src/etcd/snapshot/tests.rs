@@ -5,7 +5,7 @@ use std::fs;
 use aws_lc_rs::digest::{SHA256, digest};
 use host::diagnostic::one_line;
 use host::local::LocalHost;
-use pki::{CertificateKey, StreamSealer};
+use pki::CertificateKey;
 
 use super::*;
 
@@ -32,10 +32,13 @@ fn key_of(digit: char) -> CertificateKey {
 
 /// Encrypts a snapshot with a key of all ones.
 fn encrypted(content: &[u8]) -> Vec<u8> {
-    let mut sealer = StreamSealer::new(&key_of('1')).unwrap();
-    let header = sealer.header().to_vec();
-    let parts = sealer.seal(content).unwrap();
-    [header, parts, sealer.finish().unwrap()].concat()
+    let mut writer = backup_key('1').unwrap().identity().encrypt(Vec::new()).unwrap();
+    let size = content.len() as u64;
+    let beginning = archive::beginning(&[], size, jiff::Timestamp::UNIX_EPOCH).unwrap();
+    for part in [beginning.expose(), content, &archive::end(size)] {
+        std::io::Write::write_all(&mut writer, part).unwrap();
+    }
+    writer.finish().unwrap()
 }
 
 #[track_caller]
@@ -183,11 +186,16 @@ fn an_encrypted_snapshot_is_read_with_its_key_alone() {
         "the encrypted snapshot FILE cannot be decrypted: it was encrypted with another key, or its first bytes \
          were changed",
     );
-    refused(&file[..90], Some('1'), "the encrypted snapshot FILE cannot be decrypted: its end is missing");
-    let damaged = "the encrypted snapshot FILE cannot be decrypted: it is damaged or incomplete: bytes 80 to 28800 do not decrypt";
-    let mut changed = file.clone();
+    let cut = "the encrypted snapshot FILE cannot be decrypted: its end is missing or damaged";
+    refused(&file[..90], Some('1'), cut);
+    refused(&file[..file.len() - 1], Some('1'), cut);
+    let mut changed = encrypted(&[0; 200_000]);
     changed[5000] ^= 1;
-    refused(&changed, Some('1'), damaged);
+    refused(
+        &changed,
+        Some('1'),
+        "the encrypted snapshot FILE cannot be decrypted: it is damaged near byte 0",
+    );
 }
 
 #[test]

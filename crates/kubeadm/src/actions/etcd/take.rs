@@ -1,6 +1,8 @@
 //! Streams a snapshot from an etcd member to a file.
 
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Receiver, Sender, channel};
 
 use cluster::etcd::snapshot::TrailingHash;
 use cluster::etcd::snapshot::archive::{self, SavedFile};
@@ -8,7 +10,7 @@ use cluster::etcd::{Client, EtcdError};
 use host::files::PartialFile;
 use host::{Code, Explain, Host, HostError};
 use jiff::Timestamp;
-use pki::{AgeIdentity, CertificateKey, StreamSealer};
+use pki::{AgeIdentity, AgeWriter};
 use thiserror::Error;
 
 use crate::actions::error::ChangeError;
@@ -26,8 +28,7 @@ pub struct Taken {
 #[derive(Clone, Copy)]
 pub enum Form<'a> {
     Plain,
-    Encrypted(&'a CertificateKey),
-    /// An [archive] with other files, as of this time.
+    /// An encrypted [archive] with other files, as of this time.
     Archive(&'a AgeIdentity, &'a [SavedFile], Timestamp),
 }
 
@@ -50,7 +51,7 @@ pub enum TakeError {
     Altered { path: PathBuf },
     /// The cryptographic library refused.
     #[error("the snapshot cannot be encrypted")]
-    Encryption(#[from] pki::SealError),
+    Encryption(#[source] io::Error),
 }
 
 impl Explain for TakeError {
@@ -108,10 +109,23 @@ pub async fn take(
     arriving.complete(path)
 }
 
+/// Hands the output of the encryption back, so that errors of the file keep their type.
+struct Ciphertext(Sender<Vec<u8>>);
+
+impl Write for Ciphertext {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.send(bytes.into()).map(|()| bytes.len()).map_err(io::Error::other)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 /// A snapshot that is being received.
 struct Arriving<'a> {
     file: Box<dyn PartialFile + 'a>,
-    sealer: Option<StreamSealer>,
+    encryption: Option<(AgeWriter<Ciphertext>, Receiver<Vec<u8>>)>,
     form: Form<'a>,
     hash: TrailingHash,
     size: u64,
@@ -121,16 +135,14 @@ struct Arriving<'a> {
 
 impl<'a> Arriving<'a> {
     fn begin(host: &'a dyn Host, path: &Path, form: Form<'a>) -> Result<Self, TakeError> {
-        let mut file = host.begin_file(path, 0o600)?;
-        let sealer = match form {
-            Form::Plain => None,
-            Form::Encrypted(key) => Some(StreamSealer::new(key)?),
-            Form::Archive(identity, ..) => Some(StreamSealer::age(identity)?),
+        let file = host.begin_file(path, 0o600)?;
+        let encryption = match (form, channel()) {
+            (Form::Plain, _) => None,
+            (Form::Archive(identity, ..), (sender, receiver)) => {
+                Some((identity.encrypt(Ciphertext(sender)).map_err(TakeError::Encryption)?, receiver))
+            }
         };
-        if let Some(sealer) = &sealer {
-            file.append(sealer.header())?;
-        }
-        Ok(Self { file, sealer, form, hash: TrailingHash::default(), size: 0, expected: 0 })
+        Ok(Self { file, encryption, form, hash: TrailingHash::default(), size: 0, expected: 0 })
     }
 
     fn add(&mut self, part: &[u8], expected: u64) -> Result<(), TakeError> {
@@ -143,11 +155,9 @@ impl<'a> Arriving<'a> {
     }
 
     fn write(&mut self, part: &[u8]) -> Result<(), TakeError> {
-        match &mut self.sealer {
-            Some(sealer) => self.file.append(&sealer.seal(part)?)?,
-            None => self.file.append(part)?,
-        }
-        Ok(())
+        let Some((writer, ciphertext)) = &mut self.encryption else { return Ok(self.file.append(part)?) };
+        writer.write_all(part).map_err(TakeError::Encryption)?;
+        Ok(ciphertext.try_iter().try_for_each(|part| self.file.append(&part))?)
     }
 
     fn complete(mut self, path: &Path) -> Result<Taken, TakeError> {
@@ -159,7 +169,11 @@ impl<'a> Arriving<'a> {
             self.write(&archive::end(self.size))?;
         }
         let hash = self.hash.finish().ok_or_else(altered)?;
-        let rest = self.sealer.map_or(Ok(Vec::new()), StreamSealer::finish)?;
+        let mut rest = Vec::new();
+        if let Some((writer, ciphertext)) = self.encryption {
+            writer.finish().map_err(TakeError::Encryption)?;
+            rest.extend(ciphertext.try_iter().flatten());
+        }
         self.file.complete(&rest)?;
         Ok(Taken { size: self.size, hash })
     }

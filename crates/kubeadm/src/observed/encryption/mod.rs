@@ -3,13 +3,16 @@
 mod decryption;
 mod provider;
 
+use std::path::{Path, PathBuf};
+
 use aws_lc_rs::digest::{SHA256, digest};
-use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
-use host::{Observe, Secret};
-pub use provider::{Cipher, Plugin, Provider, ProviderChoice};
+use cluster::artifacts::upload_certs::{ENCRYPTION_ARGUMENT, ENCRYPTION_FILE};
+use host::{HostError, Observe, Secret};
+pub use provider::{Cipher, KEY_NAME_PREFIX, Plugin, Provider, ProviderChoice};
 
 use super::manifest::Manifest;
 use super::metrics::{label, samples};
+use crate::Context;
 
 /// The `kind` of the file.
 pub const KIND: &str = "EncryptionConfiguration";
@@ -17,6 +20,23 @@ pub const KIND: &str = "EncryptionConfiguration";
 const OLDER_KIND: &str = "EncryptionConfig";
 /// The metric with the [`hash`] of the file that an API server has loaded. Kubernetes has it since 1.34.
 pub const FILE_METRIC: &str = "apiserver_encryption_config_controller_last_config_info";
+
+/// The directory, in the state directory, with the configurations whose keys a change has dropped. Plain snapshots need them.
+pub const FORMER_KEYS: &str = "former-encryption-keys";
+
+/// The files in which this host has keys: the present ones, former ones, and those that a reset has left of an earlier cluster.
+pub fn key_files(context: Context<'_>, certificates: &Path) -> Result<Vec<PathBuf>, HostError> {
+    let mut files = Vec::new();
+    for (directory, prefix) in
+        [(certificates, ENCRYPTION_FILE), (&context.state_directory.join(FORMER_KEYS), "")]
+    {
+        let names = context.host.list(directory)?.unwrap_or_default();
+        files.extend(
+            names.iter().filter(|it| it.to_string_lossy().starts_with(prefix)).map(|it| directory.join(it)),
+        );
+    }
+    Ok(files)
+}
 
 /// The providers of each resource, as an API server with this manifest has them. `None` if its file cannot be read.
 pub fn providers_of(host: &dyn Observe, api_server: &Manifest) -> Option<Vec<(String, Vec<Provider>)>> {

@@ -69,11 +69,14 @@ pub enum Provider {
     },
 }
 
+/// How the name of a generated key begins. The keys of releases up to 0.5 lack it, and no node has noted their plain snapshots.
+pub const KEY_NAME_PREFIX: &str = "key-";
+
 impl Provider {
     /// Generates a key. Its name is unique, so that a value in an old snapshot never matches a later key by accident.
     pub fn generate(choice: &ProviderChoice, now: Timestamp) -> Result<Self, Unspecified> {
         let suffix = u32::from_be_bytes(*random()?.expose());
-        let name = format!("{}-{suffix:08x}", now.strftime("%Y%m%d"));
+        let name = format!("{KEY_NAME_PREFIX}{}-{suffix:08x}", now.strftime("%Y%m%d"));
         Ok(match choice {
             ProviderChoice::Static(cipher) => {
                 let secret = Secret::new(STANDARD.encode(random::<32>()?.expose()));

@@ -88,7 +88,10 @@ fn a_host_that_leaves_keeps_no_copy_of_etcd_and_no_key_but_those_of_its_users() 
         ("/var/lib/etcd-before-upgrade.db", true),
         ("/var/lib/etcd-recovery-20260101T000000Z.db.mine", true),
         (ENCRYPTION_KEYS, false),
-        ("/etc/kubernetes/pki/kubewright-encryption.yaml.former-1", false),
+        ("/etc/kubernetes/pki/kubewright-encryption.yaml.former-1", true),
+        ("/var/lib/kubewright/former-encryption-keys/0123.yaml", false),
+        ("/var/lib/kubewright/local-backups/uid/etcd.tar.age", false),
+        ("/var/lib/kubewright/backup-keys/0123.key", false),
         ("/etc/kubernetes/pki/ca.key.former-2", false),
         ("/etc/kubernetes/pki/mine.key", true),
         ("/var/lib/kubewright/snapshot-keys/0123.key", false),
@@ -116,12 +119,36 @@ fn a_restore_keeps_the_data_that_it_has_replaced() {
 }
 
 #[test]
-fn the_last_node_keeps_the_key_of_snapshots_that_lack_it() {
-    let files = [(ENCRYPTION_KEYS, true), ("/var/lib/kubewright/snapshots-without-keys", false)];
-    let warnings = check(&files, |machine, _| {
-        machine.file("/etc/kubernetes/manifests/kube-apiserver.yaml", "spec: {}");
-    });
+fn a_reset_that_keeps_no_data_after_all_keeps_no_key() {
+    check(&[(ENCRYPTION_KEYS, false)], |_, request| request.cleanup_tmp_dir = Some(false));
+}
+
+#[test]
+fn the_node_that_has_saved_a_plain_snapshot_keeps_its_key_for_good() {
+    let files = [(ENCRYPTION_KEYS, true), ("/var/lib/kubewright/snapshots-without-keys", true)];
+    let warnings = check(&files, |_, _| ());
     assert!(warnings.contains("saved without --with-pki"), "{warnings}");
+}
+
+#[test]
+fn the_key_of_backups_in_a_directory_of_the_user_stays_with_them() {
+    let files = [("/srv/b/uid/etcd.tar.age", true), ("/var/lib/kubewright/backup-keys/0123.key", true)];
+    check(&files, |machine, _| _ = machine.file("/var/lib/kubewright/snapshots.json", r#"{"/srv/b":{}}"#));
+}
+
+#[test]
+fn only_keys_with_a_date_alone_are_of_an_earlier_release() {
+    for (name, is_earlier) in [("20261231-0123abcd", true), ("key-20270105-0123abcd", false)] {
+        let mut machine = FakeHost::ready();
+        let providers = format!("[{{secretbox: {{keys: [{{name: {name}, secret: YQ==}}]}}}}]");
+        let text = format!(
+            "{{kind: EncryptionConfiguration, resources: [{{resources: [secrets], providers: {providers}}}]}}"
+        );
+        machine.file(ENCRYPTION_KEYS, text);
+        let found =
+            async |context: Context<'_>| has_keys_of_earlier_release(context, CERTIFICATES_DIR.as_ref());
+        assert_eq!(Testbed::new(machine).run(found).0.unwrap(), is_earlier);
+    }
 }
 
 #[test]

@@ -12,7 +12,7 @@ pub const TARGET: &[Flag] = &[
     Flag::text(
         "to",
         "",
-        "Target away from this node: s3://BUCKET/FOLDER, sftp://USER@HOST/DIRECTORY, or exec:PROGRAM.",
+        "Target: s3://BUCKET/FOLDER, sftp://USER@HOST/DIRECTORY, exec:PROGRAM, or the absolute path of a directory.",
     ),
     Flag::text(
         "credentials",
@@ -29,7 +29,7 @@ pub const TARGET: &[Flag] = &[
 pub const DRILL_EVERY: Flag = Flag::duration(
     "drill-every",
     GoDuration::from_secs(0),
-    "With --to: time between two drills. Default: none.",
+    "Time between two drills; 0s turns them off. Default: 24h for a remote target, and none for a directory.",
 );
 pub const TAKE_OVER: Flag = Flag::switch(
     "take-over",
@@ -41,12 +41,12 @@ const KEY_FILE: Flag =
 pub const SEND: Command = Command::run(
     Task::Etcd(Etcd::SnapshotSend),
     "send",
-    "Send an encrypted backup of the cluster to a remote target",
-    &[TARGET, &[KEY_FILE, TAKE_OVER, Flag::switch("if-due", "Do nothing if the target has a backup that is recent enough. The timer uses this.")], EVENT_OUTPUT],
+    "Take an encrypted backup of the cluster now",
+    &[TARGET, &[KEY_FILE, TAKE_OVER, Flag::switch("if-due", "Serve both schedules, but skip one whose newest backup is recent enough. The timer uses this.")], EVENT_OUTPUT],
 )
 .long(
-    r#"Makes one file with a snapshot of etcd, and this node's certificates, keys, manifests and mounted files, and stores it at the target.
-It is a tar archive in the age format, which 'age' and 'tar' open too.
+    r#"Makes one file with a snapshot of etcd, and this node's certificates, keys, manifests and mounted files, and stores it at the target:
+that of the remote schedule, or else that of the local one. It is a tar archive in the age format, which 'age' and 'tar' open too.
 
 The backup is read back, and opened as a restore would open it. Only then does a schedule delete older ones, and only those of the same
 cluster and key. With --to, nothing is deleted. If the target is unreachable, the backup waits on this node for the next run."#,

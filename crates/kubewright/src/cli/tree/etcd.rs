@@ -85,7 +85,7 @@ const SNAPSHOT: Command = Command::group(
 
 const ENCRYPT: Flag = Flag::switch(
     "encrypt",
-    "Encrypt the snapshot, which contains all Secrets of the cluster. Before etcdutl can read it, run 'etcd snapshot \
+    "Save an encrypted backup, which also has the cluster's certificates and keys. Before etcdutl can read it, run 'etcd snapshot \
      decrypt'.",
 );
 const WITH_PKI: Flag = Flag::switch(
@@ -99,8 +99,12 @@ const KEY_FILE: Flag = Flag::text(
     "File with the key for --encrypt and --with-pki; 'certs certificate-key' generates one. Without it, a new key is \
      generated and shown once.",
 );
-const DECRYPTION_KEY: Flag = Flag::text("key-file", "", "File with the key that decrypts the snapshot.");
-const KEEP: Flag = Flag::int("keep", 28, "Number of snapshots to keep.");
+const DECRYPTION_KEY: Flag = Flag::text(
+    "key-file",
+    "",
+    "File with the key that decrypts the snapshot. Default: a key that this node keeps.",
+);
+const KEEP: Flag = Flag::int("keep", 28, "Number of backups to keep.");
 
 const SAVE: Command = Command::run(
     Task::Etcd(Etcd::SnapshotSave),
@@ -111,7 +115,7 @@ const SAVE: Command = Command::run(
             Flag::text(
                 "directory",
                 "",
-                "Directory in which to save a file named after the current time, instead of a file argument.",
+                "Directory in which to save an encrypted backup, instead of a file argument. Its key is --key-file, or else the cluster's.",
             ),
             KEEP,
             EVENTS,
@@ -135,7 +139,7 @@ const SAVE: Command = Command::run(
 .long(r#"Saves a snapshot of etcd. The file appears only when it is complete and its checksum is correct."#)
 .example(
     r#"  # Save everything that is needed to rebuild the cluster on other machines
-  {program} etcd snapshot save /srv/backup/etcd.db --encrypt --with-pki"#,
+  {program} etcd snapshot save /srv/backup/etcd.db --encrypt"#,
 );
 
 const VERIFY: Command = Command::run(
@@ -150,7 +154,7 @@ const DECRYPT: Command = Command::run(
     Task::Etcd(Etcd::SnapshotDecrypt),
     "decrypt snapshot copy",
     "Write a plain copy of an encrypted snapshot, for etcdutl and other tools",
-    &[&[DECRYPTION_KEY.required()], EVENT_OUTPUT],
+    &[&[DECRYPTION_KEY], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(2))
 .long(
@@ -162,42 +166,42 @@ all Secrets of the cluster. 'etcd restore' and 'etcd snapshot verify' need no pl
 const SCHEDULE: Command = Command::run(
     Task::Etcd(Etcd::SnapshotSchedule),
     "schedule",
-    "Save snapshots regularly, here or away from this node",
+    "Take backups regularly, here or away from this node",
     &[TARGET, &[
-        Flag::text("directory", "", "Directory for snapshots on this node."),
-        Flag::duration("every", GoDuration::from_hours(6), "Time between two snapshots."),
+        Flag::text("directory", "", "Directory for backups on this node."),
+        Flag::duration("every", GoDuration::from_hours(6), "Time between two backups."),
         KEEP,
         DRILL_EVERY,
         TAKE_OVER,
         Flag::switch("new-cluster", "Accept that etcd has lost its data, and back up the cluster as it is now."),
         YES,
-        ENCRYPT,
-        WITH_PKI,
+        Flag { usage: "Has no effect: backups are always encrypted.", ..ENCRYPT },
+        Flag { usage: "Has no effect: backups always have the certificates and keys.", ..WITH_PKI },
         Flag::text(
             "key-file",
             "",
-            "File with the key for --to, --encrypt and --with-pki; 'age-keygen' and 'certs certificate-key' generate one.",
+            "File with the key; 'age-keygen' and 'certs certificate-key' generate one. A remote target requires it. Default: the cluster's.",
         ),
     ], EVENT_OUTPUT],
 )
 .long(
     r#"Sets up a systemd timer on this host. Run the command again to change the schedule.
 
-With --to, backups with everything that a restore needs go to that target, always encrypted. The first is read back before the command
-ends. Run it with the same key on every control-plane node: only one of them sends each backup. With --directory, snapshots stay on this
-node, the first within a minute. A node can have both schedules.
+Backups have everything that a restore needs, and are always encrypted. The first is read back before the command ends. A node has up to
+two schedules. With a remote target in --to, run the command with the same key on every control-plane node: only one of them sends each
+backup. A --directory takes the place of the node's default schedule, which keeps five backups, one every twelve hours.
 
 A schedule keeps its own copy of the key, and the proxy variables of this command. If the key is another one than before, you are asked."#,
 )
 .example(
-    r#"  {program} etcd snapshot schedule --to s3://backups/prod --credentials /root/s3.env --key-file /root/backup.key --drill-every 24h
+    r#"  {program} etcd snapshot schedule --to s3://backups/prod --credentials /root/s3.env --key-file /root/backup.key
   {program} etcd snapshot schedule --every 6h --keep 28 --directory /srv/backup"#,
 );
 
 const UNSCHEDULE: Command = Command::run(
     Task::Etcd(Etcd::SnapshotUnschedule),
     "unschedule",
-    "Stop saving and sending snapshots regularly; existing ones are kept",
+    "Turn backups off on this node; existing ones are kept",
     &[EVENT_OUTPUT],
 );
 
@@ -212,7 +216,7 @@ const RESTORE: Command = Command::run(
             "File with the cluster's encrypted certificates and keys, for a machine without a control plane. Default: \
              the file beside the snapshot.",
         ),
-        Flag::text("key-file", "", "File with the key that decrypts the snapshot, and the saved certificates and keys."),
+        Flag::text("key-file", "", "File with the key that decrypts the snapshot, and the saved certificates and keys. Default: a key that this node keeps."),
         Flag::text("node-name", "", "On a machine without a control plane: the name that it is going to have. Default: its host name."),
         Flag::text("apiserver-advertise-address", "", "On a machine without a control plane: the address that it is going to have. Default: as 'init' chooses."),
         Flag::switch(

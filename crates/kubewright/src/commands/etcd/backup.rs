@@ -1,21 +1,21 @@
-//! `etcd snapshot send`, `get` and `delete`, `etcd drill`, and the part of `etcd snapshot schedule` that has a target.
+//! `etcd snapshot send`, `get` and `delete`, `etcd snapshot save --directory`, and `etcd drill`.
 
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
-use cluster::api::schema::GoDuration;
-use kubeadm::Event;
+use cluster::kube::{Deadline, Poll};
 use lifecycle::backup::{
-    self, BackupError, Catalog, Consent, Destination, Occasion, Ownership, Place, Schedule, Scheduled, Sent,
-    Settings, Unwanted,
+    self, BackupError, Catalog, Destination, Location, Occasion, Ownership, Place, Schedule, Sent, Unwanted,
+    local,
 };
-use lifecycle::etcd::snapshot::{read_key, verify};
-use serde_json::{Value, json};
+use lifecycle::etcd::snapshot::{Encrypted, SaveRequest, Saved, read_key, verify};
+use serde_json::json;
 use storage::{Address, Object};
 
-use super::snapshot::{full, keep, usage};
+use super::snapshot::{full, keep, key_of, usage};
 use crate::cli::names::{self, Name};
 use crate::commands::{Command, Failure, verdict, wait};
-use crate::render::{human_duration, size, table};
+use crate::render::{size, table};
 
 /// The name that stands for the newest copy.
 const NEWEST: &str = "newest";
@@ -29,8 +29,14 @@ pub(super) fn file(command: &Command<'_>, name: Name<str>) -> Result<Option<Path
     flags.defines(name).then(|| flags.string(name)).filter(|path| !path.is_empty()).map(full).transpose()
 }
 
+/// The address of the target in `--directory`.
+pub(super) fn directory(command: &Command<'_>) -> Result<Option<String>, Failure> {
+    let address = |path: PathBuf| path.display().to_string().parse::<Address>().map_err(|e| Failure::of(&e));
+    Ok(file(command, names::DIRECTORY)?.map(address).transpose()?.as_ref().map(Address::to_string))
+}
+
 /// The target that the flags name.
-fn named_place(command: &Command<'_>) -> Result<Option<Place>, Failure> {
+pub(super) fn named_place(command: &Command<'_>) -> Result<Option<Place>, Failure> {
     let (credentials, trust) = (file(command, names::CREDENTIALS)?, file(command, names::TRUST)?);
     let has_access = credentials.is_some() || trust.is_some();
     if !command.invocation.flags.changed(names::TO) {
@@ -40,12 +46,15 @@ fn named_place(command: &Command<'_>) -> Result<Option<Place>, Failure> {
         Address::Program(_) if has_access => {
             Err(usage("a program gets neither --credentials nor --trust; it has to find its own"))
         }
+        Address::Directory(_) if has_access => {
+            Err(usage("a directory needs neither --credentials nor --trust"))
+        }
         address => Ok(Some(Place { to: address.to_string(), credentials, trust })),
     }
 }
 
 fn own_schedule(command: &Command<'_>) -> Result<Schedule, Failure> {
-    Schedule::load(command.context).and_then(|found| found.ok_or(BackupError::NoSchedule)).map_err(failed)
+    Schedule::main(command.context).and_then(|found| found.ok_or(BackupError::NoSchedule)).map_err(failed)
 }
 
 /// The target that the flags name, or else that of this node's schedule.
@@ -56,21 +65,25 @@ pub(super) fn destination(command: &Command<'_>) -> Result<Destination, Failure>
     }
 }
 
-/// The value of `--key-file`, which only a schedule makes optional.
+/// The value of `--key-file`, which only a schedule or a directory makes optional.
 fn named_key(command: &Command<'_>, destination: &Destination) -> Result<Option<PathBuf>, Failure> {
     match file(command, names::KEY_FILE)? {
-        None if destination.schedule().is_none() => Err(no_key()),
+        None if destination.schedule().is_none()
+            && Location::of(destination.address()) == Location::Remote =>
+        {
+            Err(no_key())
+        }
         key => Ok(key),
     }
 }
 
-fn no_key() -> Failure {
+pub(super) fn no_key() -> Failure {
     usage(
         "--to requires --key-file, because backups are always encrypted; `age-keygen` and `kubewright certs certificate-key` make keys",
     )
 }
 
-fn ownership(command: &Command<'_>) -> Ownership {
+pub(super) fn ownership(command: &Command<'_>) -> Ownership {
     if command.invocation.flags.bool(names::TAKE_OVER) { Ownership::TakeOver } else { Ownership::Respect }
 }
 
@@ -83,78 +96,82 @@ fn occasion(command: &Command<'_>) -> Result<Occasion, Failure> {
     }
 }
 
-/// Begins the schedule that `--to` asks for, if it is given. Returns its text and its report.
-pub(super) fn schedule(command: &Command<'_>) -> Result<Option<(String, Value)>, Failure> {
-    let flags = &command.invocation.flags;
-    let seconds = |name: Name<GoDuration>| flags.duration(name).or_zero().as_secs();
-    let Some(place) = named_place(command)? else {
-        let has_others = flags.changed(names::DRILL_EVERY) || flags.changed(names::TAKE_OVER);
-        return if has_others { Err(usage("--drill-every and --take-over require --to")) } else { Ok(None) };
-    };
-    let settings = Settings {
-        place,
-        key: file(command, names::KEY_FILE)?.ok_or_else(no_key)?,
-        every_seconds: seconds(names::EVERY),
-        keep: keep(command)?,
-        drill_every_seconds: Some(seconds(names::DRILL_EVERY)).filter(|seconds| *seconds > 0),
-    };
-    let consent = Consent {
-        ownership: ownership(command),
-        accepts_new_cluster: flags.bool(names::NEW_CLUSTER),
-        is_confirmed: flags.bool(names::YES),
-        answers: &mut command.answers(),
-    };
-    let Scheduled { proven, flaw, key_fingerprint, identity } =
-        wait(backup::begin(command.context, &settings, consent))?.map_err(failed)?;
-    let name = proven.object.path();
-    if let Some(flaw) = flaw {
-        command
-            .context
-            .tell(Event::warning("the schedule is installed, but deletes nothing until a backup is usable"));
-        return Err(failed(BackupError::Flawed { name, flaw }));
-    }
-    let mut text = format!(
-        "{name} was read back from {} and is intact. Backups follow every {}; run the same command, with the same key, on the other \
-         control-plane nodes.\n",
-        settings.place.to,
-        human_duration::short(settings.every().try_into().unwrap_or_default()),
-    );
-    text += &format!(
-        "Keep the key away from the cluster too: without it, no backup can be opened. Its fingerprint is {key_fingerprint}.\n"
-    );
-    if let Some(path) = &identity {
-        text += &format!(
-            "Also keep {}. It is derived from your key, and lets `age` open the backups.\n",
-            path.display()
-        );
-    }
-    let identity = identity.map(|it| it.display().to_string());
-    Ok(Some((
-        text,
-        json!({ "result": "done", "copy": name, "keyFingerprint": key_fingerprint, "identity": identity }),
-    )))
-}
-
 pub(super) fn run_send(command: &Command<'_>) -> Result<(), Failure> {
-    let (context, occasion, destination) = (command.context, occasion(command)?, destination(command)?);
-    let own_key = || destination.schedule().map(|schedule| schedule.key_file(context));
-    let key = named_key(command, &destination)?.or_else(own_key).ok_or_else(no_key)?;
-    let sent = wait(backup::send(context, &destination, &key, occasion, ownership(command)))?;
-    let Sent { stored, removed, flaw } = sent.map_err(failed)?;
-    let lines =
-        stored.iter().map(|it| format!("{}/{} ({})\n", destination.address(), it.path(), size_of(it)));
-    let text: String = lines.chain(text_of_removed(&removed)).collect();
-    let mut report = json!({ "sent": paths(&stored), "removed": paths(&removed) });
-    if let Some((flaw, last)) = flaw.zip(stored.last()) {
-        return Err(command.report_failed(
-            &text,
-            report,
-            failed(BackupError::Flawed { name: last.path(), flaw }),
-        ));
+    let (context, occasion) = (command.context, occasion(command)?);
+    let converted = wait(backup::convert_snapshot_timer(context))?.map_err(failed);
+    let mut destinations = vec![destination(command)];
+    // The timer serves both schedules, and the failure of one must not stop the other.
+    if occasion == Occasion::Timer
+        && !destinations.iter().flatten().any(|it| Location::of(it.address()) == Location::Local)
+    {
+        let local = Schedule::load(context, Location::Local).map_err(failed).transpose();
+        destinations.splice(..0, local.map(|schedule| schedule.map(Destination::Scheduled)));
     }
-    report["result"] = if stored.is_empty() { "already-done" } else { "done" }.into();
+    let (mut text, mut all, mut failure) = (String::new(), Sent::default(), converted.err());
+    for destination in destinations {
+        let send = |destination: Destination| {
+            let own_key = || destination.schedule().map(|schedule| schedule.key_file(context));
+            let key = named_key(command, &destination)?.or_else(own_key).ok_or_else(no_key)?;
+            let sent = wait(backup::send(context, &destination, &key, occasion, ownership(command)))?;
+            Ok((sent.map_err(failed)?, destination))
+        };
+        match destination.and_then(send) {
+            Ok((Sent { stored, removed, flaw }, destination)) => {
+                let line =
+                    |it: &Object| format!("{}/{} ({})\n", destination.address(), it.path(), size_of(it));
+                text.extend(stored.iter().map(line).chain(text_of_removed(&removed)));
+                let flawed =
+                    flaw.zip(stored.last()).map(|(flaw, it)| BackupError::Flawed { name: it.path(), flaw });
+                failure = flawed.map(failed).or(failure);
+                all.stored.extend(stored);
+                all.removed.extend(removed);
+            }
+            Err(error) => failure = Some(error),
+        }
+    }
+    let mut report = json!({ "sent": paths(&all.stored), "removed": paths(&all.removed) });
+    match failure {
+        Some(failure) if all.stored.is_empty() => return Err(failure),
+        Some(failure) => return Err(command.report_failed(&text, report, failure)),
+        None => report["result"] = if all.stored.is_empty() { "already-done" } else { "done" }.into(),
+    }
     command.report(&text, report);
     Ok(())
+}
+
+/// `etcd snapshot save --directory`: takes a backup into the directory of the request, and deletes those beyond `--keep`.
+pub(super) fn save_in_directory(command: &Command<'_>, request: &SaveRequest) -> Result<Saved, Failure> {
+    let (context, directory, begin) = (command.context, &request.file, Instant::now());
+    let (keep, key) = (keep(command)?, file(command, names::KEY_FILE)?);
+    let saved = async {
+        let is_up = async || backup::cluster_uid(context).await.ok_or(BackupError::NoCluster);
+        Poll::patient().retry(Deadline::after(request.patience), is_up).await?;
+        // The timer of an earlier release runs this command.
+        backup::convert_snapshot_timer(context).await?;
+        let once = local::schedule_for(context, directory, keep, key).await?;
+        let (key, stored) = (once.key_file(context), Schedule::load(context, Location::Local)?);
+        let is_same = |it: &Schedule| (&it.policy.to, it.policy.keep) == (&once.policy.to, keep);
+        let destination = stored.filter(is_same).map_or(Destination::Once(once), Destination::Scheduled);
+        let sent = backup::send(context, &destination, &key, Occasion::Now, Ownership::Respect).await?;
+        Ok((sent, key))
+    };
+    let (Sent { stored, removed, flaw }, key) = wait(saved)?.map_err(failed)?;
+    let object = stored.last().ok_or(BackupError::Changed).map_err(failed)?;
+    if let Some(flaw) = flaw {
+        return Err(failed(BackupError::Flawed { name: object.path(), flaw }));
+    }
+    let file = directory.join(object.path());
+    let snapshot = wait(verify(context, &file, Some(&key)))?.map_err(|e| Failure::of(&e))?.snapshot;
+    Ok(Saved {
+        file,
+        size: snapshot.size,
+        hash: snapshot.hash,
+        took: begin.elapsed(),
+        sealed: None,
+        encrypted: Some(Encrypted::Snapshot),
+        key: None,
+        removed: removed.iter().map(|object| directory.join(object.path())).collect(),
+    })
 }
 
 pub(super) fn run_delete(command: &Command<'_>) -> Result<(), Failure> {
@@ -217,10 +234,9 @@ pub(super) fn run_drill(command: &Command<'_>) -> Result<(), Failure> {
     let drill = match name.filter(|name| context.host.info(Path::new(name)).is_ok_and(|info| info.is_some()))
     {
         Some(path) => {
-            let own_key = || Some(Schedule::load(context).ok()??.key_file(context));
-            let key = file(command, names::KEY_FILE)?
-                .or_else(own_key)
-                .ok_or_else(|| usage("a file requires --key-file"))?;
+            let key = key_of(command, Path::new(path))?;
+            let key =
+                key.ok_or_else(|| usage("this node has no key for that file; name it with --key-file"))?;
             wait(backup::drill_file(context, &full(path)?, &key))?.map(Some)
         }
         None => {

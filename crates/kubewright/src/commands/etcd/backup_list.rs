@@ -61,6 +61,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         ];
         tables.map(|rows| table::align(&rows)).join("\n")
     };
+    if let Some(file) = shown.last().and_then(|(_, copy)| catalog.target.local_file(&copy.object)) {
+        text += &format!("\nThe file of the last one is {}\n", table::cell(&file.display().to_string()));
+    }
     let hidden: usize =
         folders.iter().filter(|folder| !shows_deleted(folder)).map(|folder| folder.deleted.len()).sum();
     if hidden > 0 {

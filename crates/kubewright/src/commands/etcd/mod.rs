@@ -5,6 +5,7 @@ mod backup;
 mod backup_list;
 mod create;
 mod restore;
+mod schedule;
 mod snapshot;
 pub(super) mod status;
 
@@ -29,8 +30,8 @@ pub fn run(command: &Command<'_>, task: Etcd) -> Result<(), Failure> {
         Etcd::SnapshotGet => backup::run_get(command),
         Etcd::SnapshotVerify => snapshot::run_verify(command),
         Etcd::SnapshotDecrypt => snapshot::run_decrypt(command),
-        Etcd::SnapshotSchedule => snapshot::run_schedule(command),
-        Etcd::SnapshotUnschedule => snapshot::run_unschedule(command),
+        Etcd::SnapshotSchedule => schedule::run(command),
+        Etcd::SnapshotUnschedule => schedule::run_unschedule(command),
         Etcd::SnapshotDelete => backup::run_delete(command),
         Etcd::Drill => backup::run_drill(command),
         #[cfg(target_os = "linux")]

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use lifecycle::backup::{self, Irreversible};
 use lifecycle::closing_check::{ClosingCheck, Completion};
 use lifecycle::etcd::recover::{RecoverRequest, recover};
 use lifecycle::etcd::rejoin::RejoinRequest;
@@ -12,7 +13,7 @@ use lifecycle::reconcile::{RECONCILE_COMMAND, Task};
 use lifecycle::restore::{RejoinOutcome, RestoreOutcome, finish, rejoin, restore};
 use serde_json::{Value, json};
 
-use super::snapshot::{full, usage};
+use super::snapshot::{full, key_of, usage};
 use crate::cli::names;
 use crate::commands::{Command, Failure, wait};
 use crate::render;
@@ -22,11 +23,11 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let file = command.invocation.positionals.first().ok_or_else(|| usage("no snapshot was given"))?;
     let snapshot = full(file)?;
-    let keys = match (flags.string(names::KEY_FILE), flags.string(names::PKI)) {
-        ("", "") => None,
-        ("", _) => return Err(usage("--pki requires --key-file")),
-        (key, "") => Some(KeptKeys { sealed: keys_of(command.context.host, &snapshot), key: full(key)? }),
-        (key, sealed) => Some(KeptKeys { sealed: full(sealed)?, key: full(key)? }),
+    let keys = match (key_of(command, &snapshot)?, flags.string(names::PKI)) {
+        (None, "") => None,
+        (None, _) => return Err(usage("--pki requires --key-file")),
+        (Some(key), "") => Some(KeptKeys { sealed: keys_of(command.context.host, &snapshot), key }),
+        (Some(key), sealed) => Some(KeptKeys { sealed: full(sealed)?, key }),
     };
     let given = |name| Some(flags.string(name)).filter(|value| !value.is_empty());
     let address = given(names::APISERVER_ADVERTISE_ADDRESS).map(str::parse).transpose();
@@ -38,6 +39,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         force: flags.bool(names::FORCE),
         is_confirmed: flags.bool(names::YES),
         answers: &mut io::stdin().lock(),
+        backup: backup::before(command.context, Irreversible::Restore),
     };
     let RestoreOutcome { restored, is_stacked, tasks } =
         wait(restore(command.context, request))?.map_err(|e| Failure::of(&e))?;

@@ -6,9 +6,9 @@ use host::Code;
 use kubeadm::observed::etcd::access::EtcdPurpose;
 use kubeadm::situation::Feature;
 use kubeadm::situation::names::KEYLESS_SNAPSHOTS;
-use lifecycle::etcd::snapshot::schedule::{self, AfterLoss, ProvenSchedule, Schedule};
+use lifecycle::backup::key_for;
 use lifecycle::etcd::snapshot::{
-    Encrypted, KeySource, Place, SaveRequest, Saved, Verified, check, decrypt, save, verify,
+    Encrypted, KeySource, SaveRequest, Saved, Verified, check, decrypt, save, verify,
 };
 use serde_json::{Value, json};
 
@@ -25,34 +25,38 @@ const HELP: &str = "see: kubewright etcd --help";
 pub(super) fn run_save(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let file = command.invocation.positionals.first().map(String::as_str);
-    let place = match (file, flags.string(names::DIRECTORY)) {
-        (Some(file), "") => Place::File(full(file)?),
-        (None, directory) if !directory.is_empty() => {
-            Place::Directory { path: full(directory)?, keep: keep(command)? }
-        }
+    let directory = backup::directory(command)?;
+    let file = match (file, &directory) {
+        (Some(file), None) => full(file)?,
+        (None, Some(directory)) => directory.into(),
         _ => return Err(usage("give either a file or --directory for the snapshot")),
     };
     let encryption = match (encrypted(command), flags.string(names::KEY_FILE)) {
         (None, "") => None,
+        (None, path) if directory.is_some() => Some((Encrypted::Snapshot, KeySource::File(full(path)?))),
         (None, _) => return Err(usage("--key-file requires --encrypt or --with-pki")),
         (Some(encrypted), "") => Some((encrypted, KeySource::New)),
         (Some(encrypted), path) => Some((encrypted, KeySource::File(full(path)?))),
     };
     let etcd = purpose(command);
-    if etcd == EtcdPurpose::Events && matches!(place, Place::Directory { .. }) {
+    if etcd == EtcdPurpose::Events && directory.is_some() {
         return Err(usage(
             "--events requires a file: in --directory, snapshots of events would displace those of the cluster",
         ));
     }
-    let request = SaveRequest { etcd, place, encryption, patience: flags.duration(names::WAIT).or_zero() };
+    let request = SaveRequest { etcd, file, encryption, patience: flags.duration(names::WAIT).or_zero() };
     if flags.bool(names::CHECK) {
-        wait(check(command.context, &request))?.map_err(|e| failure(command, &e))?;
+        let place = request.file.parent().filter(|_| directory.is_none()).unwrap_or(&request.file);
+        wait(check(command.context, &request, place))?.map_err(|e| failure(command, &e))?;
         command.report("A snapshot can be saved there.\n", json!({ "result": "done", "changed": false }));
         return Ok(());
     }
-    let saved = wait(save(command.context, &request))?.map_err(|e| failure(command, &e))?;
-    if saved.sealed.is_none() && Feature::Encryption.is_on(command.context) {
-        // Otherwise, a reset of the last control-plane node would delete the only keys to this snapshot.
+    let saved = match directory {
+        Some(_) => backup::save_in_directory(command, &request)?,
+        None => wait(save(command.context, &request))?.map_err(|e| failure(command, &e))?,
+    };
+    if saved.encrypted.is_none() && Feature::Encryption.is_on(command.context) {
+        // Otherwise, a reset would delete the only keys to this snapshot.
         let mark = command.context.state_directory.join(KEYLESS_SNAPSHOTS);
         command.context.host.append_synced(&mark, b"").map_err(|e| Failure::of(&e))?;
     }
@@ -120,8 +124,8 @@ fn report_of_saved(saved: &Saved) -> Value {
 pub(super) fn run_verify(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let file = command.invocation.positionals.first().ok_or_else(|| usage("no snapshot was given"))?;
-    let key = Some(command.invocation.flags.string(names::KEY_FILE)).filter(|key| !key.is_empty());
-    let verified = verify(command.context, Path::new(file), key.map(Path::new));
+    let key = key_of(command, Path::new(file))?;
+    let verified = verify(command.context, Path::new(file), key.as_deref());
     let verified = wait(verified)?.map_err(|e| Failure::of(&e))?;
     let rendered = format.render(&[document(&verified)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text_of_verified(&verified)));
@@ -133,8 +137,9 @@ pub(super) fn run_decrypt(command: &Command<'_>) -> Result<(), Failure> {
         return Err(usage("give the encrypted snapshot and a file for the plain copy"));
     };
     let (snapshot, copy) = (full(snapshot)?, full(copy)?);
-    let key = full(command.invocation.flags.string(names::KEY_FILE))?;
-    let decrypted = wait(decrypt(command.context, &snapshot, &key, &copy))?.map_err(|e| Failure::of(&e))?;
+    let key = key_of(command, &snapshot)?;
+    let decrypted =
+        wait(decrypt(command.context, &snapshot, key.as_deref(), &copy))?.map_err(|e| Failure::of(&e))?;
     let size = size::text(i64::try_from(decrypted.size).unwrap_or(i64::MAX));
     let file = copy.display().to_string();
     let text = format!("{file} ({size}, not encrypted)\nsha256:{}\n", decrypted.hash);
@@ -176,73 +181,9 @@ fn document(verified: &Verified) -> Document {
     Document::own_kind("EtcdSnapshot", fields)
 }
 
-pub(super) fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
-    let flags = &command.invocation.flags;
-    let every = flags.duration(names::EVERY).or_zero();
-    if every.as_secs() == 0 {
-        return Err(usage("--every must be at least one second"));
-    }
-    let encryption = match (encrypted(command), flags.string(names::KEY_FILE)) {
-        (None, key) if key.is_empty() || flags.changed(names::TO) => None,
-        (None, _) => return Err(usage("--key-file requires --encrypt, --with-pki or --to")),
-        (Some(_), "") => {
-            return Err(usage(
-                "--encrypt and --with-pki require --key-file: a timer cannot show you a new key",
-            ));
-        }
-        (Some(encrypted), path) => Some((encrypted, full(path)?)),
-    };
-    let directory =
-        flags.changed(names::DIRECTORY).then(|| full(flags.string(names::DIRECTORY))).transpose()?;
-    let keep = keep(command)?;
-    let local = directory.map(|directory| Schedule { every, keep, directory, encryption });
-    // The snapshots on this node are proved first, and begin last: if either half fails, both earlier schedules go on.
-    let proven = local.as_ref().map(|local| prove_schedule(command, local)).transpose()?;
-    let sending = backup::schedule(command)?;
-    if sending.is_none() && local.is_none() {
-        return Err(Failure::plain(
-            Code("etcd.usage"),
-            "name a target with --to, or a --directory",
-            Some(HELP.into()),
-        ));
-    }
-    let (mut text, report) = sending.unwrap_or_else(|| (String::new(), json!({ "result": "done" })));
-    if let Some((local, proven)) = local.as_ref().zip(proven) {
-        let key = proven.begin().map_err(|e| Failure::of(&e))?;
-        text += &format!(
-            "Snapshots will be saved in {}, the first within a minute. To see the schedule: systemctl list-timers 'kubewright-*'\n",
-            local.directory.display()
-        );
-        text.extend(key.map(|key| {
-            format!("The schedule has its own copy of the key {key}. Keep the key away from this node too.\n")
-        }));
-    }
-    command.report(&text, report);
-    Ok(())
-}
-
-/// Makes all checks of a schedule for this node's directory, and asks before its key changes.
-fn prove_schedule<'a>(command: &Command<'a>, local: &'a Schedule) -> Result<ProvenSchedule<'a>, Failure> {
-    let is_accepted = command.invocation.flags.bool(names::NEW_CLUSTER);
-    let after_loss = if is_accepted { AfterLoss::AcceptNewCluster } else { AfterLoss::Refuse };
-    let checked = wait(schedule::check(command.context, local, after_loss))?.map_err(|e| Failure::of(&e))?;
-    if let Some(question) = checked.question() {
-        command.confirm(Code("etcd.not-confirmed"), &question)?;
-    }
-    checked.prove().map_err(|e| Failure::of(&e))
-}
-
-pub(super) fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {
-    let had_snapshots = schedule::end(command.context).map_err(|e| Failure::of(&e))?;
-    let ended = wait(lifecycle::backup::end(command.context, had_snapshots))?;
-    let was_there = ended.map_err(|e| Failure::of(&e))? || had_snapshots;
-    let text = if was_there {
-        "The timer for snapshots was removed. Existing snapshots are kept.\n"
-    } else {
-        "There was no timer for snapshots.\n"
-    };
-    command.report(text, json!({ "result": "done", "changed": was_there }));
-    Ok(())
+/// The file with the key of a snapshot or a backup: the one in `--key-file`, or else one that this node keeps.
+pub(super) fn key_of(command: &Command<'_>, file: &Path) -> Result<Option<PathBuf>, Failure> {
+    Ok(backup::file(command, names::KEY_FILE)?.or_else(|| key_for(command.context, file)))
 }
 
 pub(super) fn keep(command: &Command<'_>) -> Result<usize, Failure> {

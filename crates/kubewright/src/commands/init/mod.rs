@@ -49,11 +49,14 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
                 Some(AppliedNetwork { text, json }) => (text, json),
                 None => (String::new(), Value::Null),
             };
-            let mut report = json!({ "result": "already-done", "changed": network["changed"] == true });
+            let began_backups = keep_backups(command, false)?;
+            let mut report =
+                json!({ "result": "already-done", "changed": began_backups || network["changed"] == true });
             if !network.is_null() {
                 report["network"] = network;
             }
-            command.report(&format!("{}{text}", report::ALREADY_DONE), report);
+            command
+                .report(&format!("{}{text}", if began_backups { "" } else { report::ALREADY_DONE }), report);
         }
         InitReport::Phase => command.report("", json!({ "result": "phase-done" })),
         InitReport::DryRun(joinable) => {
@@ -69,12 +72,20 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Turns the default backups on after `init` or `join`, and returns whether that has changed something.
+pub(super) fn keep_backups(command: &Command<'_>, is_new_node: bool) -> Result<bool, Failure> {
+    let context = command.context;
+    Ok(context.does(Difference::KeepsBackups)
+        && wait(lifecycle::backup::local::after_setup(context, is_new_node))?)
+}
+
 /// Installs the Pod network and writes the join file, if requested. Prints the join commands even if that fails.
 fn finish(command: &Command<'_>, request: InitRequest, mut joinable: Joinable) -> Result<(), Failure> {
     let called_as = command.context.called_as;
     if called_as.does(Difference::NamesNextSteps) {
         wait(lifecycle::backup::after_restore(command.context, lifecycle::backup::RestoreKind::Rebuilt))?;
     }
+    keep_backups(command, true)?;
     let network = request.network.map(|source| network::after_init(command, source, &joinable.kubeconfig));
     joinable.has_network |= network.is_some();
     if joinable.tokens.iter().any(Option::is_some)

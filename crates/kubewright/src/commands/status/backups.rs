@@ -1,33 +1,47 @@
 //! The copies and drills in `status`.
 
 use jiff::Timestamp;
-use kubeadm::situation::{BackupPolicy, BackupSituation};
+use kubeadm::situation::{BackupPolicy, BackupSituation, Feature};
 use lifecycle::backup::{Copies, Drill};
 use lifecycle::sandbox::Verdict;
+use lifecycle::status::Status;
 
 use crate::render::document::Document;
 use crate::render::{human_duration, table};
 
-/// The lines for a node with a schedule, or else what the cluster says.
-pub(super) fn lines(
-    copies: Option<&Copies>,
-    situation: &BackupSituation,
-    now: Timestamp,
-) -> Vec<(&'static str, String)> {
-    if let Some(copies) = copies {
-        return lines_of_schedule(copies, now).into();
-    }
+/// A line for each schedule of this node and for the drill, and else what the cluster says.
+pub(super) fn lines(status: &Status, now: Timestamp) -> Vec<(&'static str, String)> {
+    let situation = &status.situation.backups;
+    let mut lines =
+        Vec::from_iter(status.backups.iter().map(|copies| ("Backups", line_of_schedule(copies, now))));
+    let of_cluster = situation.policy().filter(|_| situation.own.is_none());
     let line = |policy: &BackupPolicy| match situation.senders().as_slice() {
         [] => format!("wanted in {}, but no node sends them", policy.to),
         senders => format!("sent to {} by {}; not checked from here", policy.to, senders.join(", ")),
     };
-    situation.policy().map(|policy| ("Backups", table::cell(&line(policy)).to_string())).into_iter().collect()
+    lines.extend(of_cluster.map(|policy| ("Backups", table::cell(&line(policy)).to_string())));
+    if lines.is_empty()
+        && status.has_control_plane
+        && !status.situation.features.contains(&Feature::Snapshots)
+    {
+        lines.push(("Backups", "none scheduled here; see kubewright etcd snapshot schedule --help".into()));
+    }
+    lines.extend(status.backups.first().map(|main| ("Drill", line_of_drill(main, now))));
+    lines
 }
 
-fn lines_of_schedule(copies: &Copies, now: Timestamp) -> [(&'static str, String); 2] {
-    let age = |time: Timestamp| human_duration::short(now.duration_since(time.min(now)));
+/// When the newest backup of the local schedule was taken.
+pub(super) fn newest_local(status: &Status) -> Option<Timestamp> {
+    status.backups.iter().find(|copies| copies.schedule.policy.is_local())?.newest
+}
+
+fn age(time: Timestamp, now: Timestamp) -> String {
+    human_duration::short(now.duration_since(time.min(now)))
+}
+
+fn line_of_schedule(copies: &Copies, now: Timestamp) -> String {
     let place = table::cell(&copies.schedule.policy.to);
-    let sent = match (&copies.data_loss, copies.newest) {
+    match (&copies.data_loss, copies.newest) {
         (Some(loss), _) => {
             let last = table::cell(loss.last_backup.as_deref().unwrap_or("unknown"));
             format!("the cluster has lost its data; the last good backup in {place} is {last}")
@@ -42,11 +56,15 @@ fn lines_of_schedule(copies: &Copies, now: Timestamp) -> [(&'static str, String)
             } else {
                 ""
             };
-            format!("{} in {place}; the newest is {} old{doubt}", copies.listed.len(), age(newest))
+            format!("{} in {place}; the newest is {} old{doubt}", copies.listed.len(), age(newest, now))
         }
         (None, None) => format!("none in {place}"),
-    };
-    let drill = copies.drill.as_ref().map_or_else(
+    }
+}
+
+fn line_of_drill(copies: &Copies, now: Timestamp) -> String {
+    let age = |time| age(time, now);
+    copies.drill.as_ref().map_or_else(
         || "none yet; see kubewright etcd drill --help".into(),
         |Drill { time, verdict, put_off_since, .. }| match (verdict, put_off_since) {
             (Verdict::Passed(_), _) => format!("passed {} ago", age(*time)),
@@ -56,8 +74,7 @@ fn lines_of_schedule(copies: &Copies, now: Timestamp) -> [(&'static str, String)
                 format!("put off for {}, for lack of disk space", age(*since))
             }
         },
-    );
-    [("Backups", sent), ("Drill", drill)]
+    )
 }
 
 /// The name, the help and the value of each metric.

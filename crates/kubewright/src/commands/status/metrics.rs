@@ -53,15 +53,15 @@ pub(super) fn metrics(diagnosis: &Diagnosis, now: Timestamp) -> String {
             one(end.as_second()),
         );
     }
-    if let Some(newest) = found.backups.as_ref().and_then(|backups| backups.newest) {
+    if let Some(newest) = backups::newest_local(found) {
         metric(
             "snapshot_seconds",
-            "When the newest etcd snapshot was taken, in Unix time.",
+            "When the newest local backup was taken, in Unix time.",
             one(newest.as_second()),
         );
     }
     let of_policy = backups::metrics_of_policy(&found.situation.backups);
-    for (name, help, value) in found.copies.iter().flat_map(backups::metrics).chain(of_policy) {
+    for (name, help, value) in found.backups.iter().take(1).flat_map(backups::metrics).chain(of_policy) {
         metric(name, help, value.map(one).unwrap_or_default());
     }
     metric("status_seconds", "When all this was observed, in Unix time.", one(now.as_second()));

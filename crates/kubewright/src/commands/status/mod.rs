@@ -17,7 +17,7 @@ use kubeadm::situation::Summary;
 use kubeadm::token::find_kubeconfig;
 use lifecycle::doctor::{Cause, Diagnosis};
 use lifecycle::status::history;
-use lifecycle::status::{ClusterView, Node, Status, StatusRequest};
+use lifecycle::status::{ClusterView, Node, StatusRequest};
 
 use self::document::document;
 pub(super) use self::document::situation;
@@ -122,10 +122,7 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
         let left = human_duration::short(end.duration_since(now));
         lines.push(("Certificates", format!("the first to expire is {name}, in {left}")));
     }
-    if found.has_control_plane && (found.backups.is_some() || found.copies.is_none()) {
-        lines.push(("Snapshots", snapshots(found, now)));
-    }
-    lines.extend(backups::lines(found.copies.as_ref(), &found.situation.backups, now));
+    lines.extend(backups::lines(found, now));
     let Summary { features, under_way, .. } = (&found.situation).into();
     for (name, list) in [("Features", features), ("Under way", under_way)] {
         lines.extend((!list.is_empty()).then(|| (name, table::cell(&list.join(", ")))));
@@ -191,25 +188,6 @@ fn etcd_line(etcd: &ClusterStatus) -> String {
     let answering = all - etcd.unanswering().len();
     let largest = etcd.answers().map(|(_, answer)| answer.status.db_size).max().unwrap_or_default();
     format!("{answering} of {all} members respond, {}", size::text(largest))
-}
-
-fn snapshots(found: &Status, now: Timestamp) -> String {
-    let Some(backups) = &found.backups else {
-        return "none scheduled here; see kubewright etcd snapshot schedule --help".into();
-    };
-    let directory = backups.directory.display();
-    if let Some(loss) = &backups.loss {
-        return table::cell(&match &loss.last_good {
-            Some(path) => format!("etcd has lost its data; the last good snapshot is {}", path.display()),
-            None => format!("etcd has lost its data, and {directory} has no snapshot from before"),
-        });
-    }
-    match backups.newest {
-        Some(newest) => {
-            format!("the newest is {} old, in {directory}", human_duration::short(now.duration_since(newest)))
-        }
-        None => format!("none in {directory} yet"),
-    }
 }
 
 fn attention(all: &[Cause], detail: Detail) -> String {

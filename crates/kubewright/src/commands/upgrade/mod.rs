@@ -10,6 +10,7 @@ use std::io;
 use cluster::api::validate_mixed_arguments;
 use host::{Code, Diagnostic, ShellWord};
 use kubeadm::actions::error::ChangeError;
+use kubeadm::context::backup_first::without_backup;
 use kubeadm::context::event::{Warning, WarningPrefix};
 use kubeadm::upgrade::{
     Care, CommonRequest, Edits, Scope, Settled, Switches, UpgradeError, UpgradeReport, UpgradeRequest,
@@ -74,7 +75,14 @@ fn upgrade(command: &Command<'_>, scope: Scope, typed: &[&str]) -> Result<(), Fa
         words: command.invocation.words.clone(),
         answers: &mut answers,
     };
-    let report = wait(kubeadm::upgrade::upgrade(command.context, &mut request))?.map_err(|e| failure(&e))?;
+    // `upgrade node` follows `upgrade apply`, so it would only save a cluster that is upgraded in part.
+    let backup = if scope == Scope::Cluster && command.context.does(Difference::KeepsBackups) {
+        lifecycle::backup::before(command.context, lifecycle::backup::Irreversible::Upgrade)
+    } else {
+        without_backup()
+    };
+    let report =
+        wait(kubeadm::upgrade::upgrade(command.context, &mut request, backup))?.map_err(|e| failure(&e))?;
     if command.context.does(Difference::RenewsProxy)
         && request.phase.is_none()
         && report != UpgradeReport::DryRun

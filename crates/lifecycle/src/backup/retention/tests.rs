@@ -27,7 +27,8 @@ fn deleted(
     of_cluster: Option<&BackupPolicy>,
 ) -> Result<Vec<i64>, Doubt> {
     let (folder, proven) = (owned(objects), ProvenBackup::assumed(&Copy::of(sent).unwrap()));
-    let permit = DeletionPermit::grant(&proven, Evidence { own, of_cluster, etcd: ETCD, folder: &folder })?;
+    let permit =
+        DeletionPermit::grant(&proven, Evidence { own, of_cluster, owner: Some(ETCD), folder: &folder })?;
     let outdated = permit.outdated(&["00000001".into()].into(), at(10))?;
     Ok(outdated.iter().map(|copy| copy.time.duration_since(at(0)).as_hours()).collect())
 }
@@ -147,8 +148,10 @@ impl Life {
         let (folder, proven) =
             (Folder::of(&self.cluster, &self.objects), ProvenBackup::assumed(&Copy::of(&sent).unwrap()));
         let of_cluster = self.of_cluster.policy.as_ref().filter(|_| self.random.u8(..8) > 0);
-        let permit =
-            DeletionPermit::grant(&proven, Evidence { own: &own, of_cluster, etcd: ETCD, folder: &folder });
+        let permit = DeletionPermit::grant(
+            &proven,
+            Evidence { own: &own, of_cluster, owner: Some(ETCD), folder: &folder },
+        );
         let outdated = permit.and_then(|permit| permit.outdated(&BTreeSet::new(), now)).unwrap_or_default();
         for copy in &outdated {
             assert_eq!(

@@ -1,20 +1,21 @@
-//! Rules for the backups that the cluster wants, for those that this node sends away, and for their drills.
+//! Rules for the backups that the cluster wants, for those of this node's schedules, and for their drills.
 
 use std::time::Duration;
 
 use host::Code;
 use jiff::{SignedDuration, Timestamp};
-use kubeadm::situation::BackupPolicy;
+use kubeadm::situation::{BackupPolicy, Feature};
 
 use super::Rule;
-use crate::backup::{DataLoss, Drill};
+use crate::backup::{Copies, DataLoss, Drill};
 use crate::doctor::advice::{Step, StepPlace};
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 use crate::sandbox::Verdict;
 
-pub(super) const RULES: &[Rule] = &[data_loss, senders, agreement, copies, keys, drill, room_for_restore];
+pub(super) const RULES: &[Rule] =
+    &[data_loss, no_remote_target, senders, agreement, copies, keys, drill, room_for_restore];
 
 const BACKUPS: Code = Code("doctor.backups");
 const BACKUP_KEY: Code = Code("doctor.backup-key");
@@ -31,8 +32,11 @@ fn with_blanks(step: Step, command: impl Into<String>) -> Step {
 
 /// Almost everything else fails in an empty cluster, so this is a fault of etcd, on which the other parts depend.
 fn data_loss(look: &Look<'_>) -> Vec<Fault> {
-    let Some(copies) = &look.status.copies else { return Vec::new() };
-    let Some(DataLoss { found, last_backup, restore_command }) = &copies.data_loss else { return Vec::new() };
+    let mut losses =
+        look.status.backups.iter().filter_map(|copies| Some((copies, copies.data_loss.as_ref()?)));
+    let Some((copies, DataLoss { found, last_backup, restore_command })) = losses.next() else {
+        return Vec::new();
+    };
     let (policy, backup) = (&copies.schedule.policy, last_backup.as_deref().unwrap_or("unknown"));
     let message =
         format!("the cluster has lost its data, or was recreated; the last good backup is {backup}");
@@ -53,6 +57,22 @@ fn data_loss(look: &Look<'_>) -> Vec<Fault> {
             .seen_if(copies.unreachable.clone())
             .advise_all(steps),
     ]
+}
+
+/// Local backups are lost with their nodes, however many there are.
+fn no_remote_target(look: &Look<'_>) -> Vec<Fault> {
+    let (status, backups) = (&look.status, &look.status.situation.backups);
+    let is_known = backups.of_cluster.is_some() && backups.unreadable.is_none();
+    if !status.has_control_plane || !is_known || backups.policy().is_some() {
+        return Vec::new();
+    }
+    let message = if backups.local.is_some() || status.situation.features.contains(&Feature::Snapshots) {
+        "the backups of this cluster are only on its nodes, and would be lost with them"
+    } else {
+        "this node keeps no backups, and the cluster has no remote ones"
+    };
+    let note = Fault::note(Part::Administration, Code("doctor.no-backup"), message);
+    vec![note.inspect("see how to schedule them", "kubewright etcd snapshot schedule --help")]
 }
 
 fn senders(look: &Look<'_>) -> Vec<Fault> {
@@ -117,9 +137,14 @@ fn agreement(look: &Look<'_>) -> Vec<Fault> {
 }
 
 fn copies(look: &Look<'_>) -> Vec<Fault> {
-    let Some(copies) = look.status.copies.as_ref().filter(|it| it.data_loss.is_none()) else {
-        return Vec::new();
-    };
+    let all = &look.status.backups;
+    // Without `--if-due`, the command serves only the main schedule.
+    let commands = [SEND, "kubewright etcd snapshot send --if-due"];
+    let with_data = all.iter().zip(commands).filter(|(copies, _)| copies.data_loss.is_none());
+    with_data.flat_map(|(copies, send)| copies_of(look, copies, send)).collect()
+}
+
+fn copies_of(look: &Look<'_>, copies: &Copies, send: &str) -> Vec<Fault> {
     let (place, silence) = (&copies.schedule.policy.to, copies.unreachable.clone());
     let cause = |message: String| Fault::cause(Part::Administration, BACKUPS, message);
     let fault = if copies.is_taken_over {
@@ -147,12 +172,15 @@ fn copies(look: &Look<'_>) -> Vec<Fault> {
         fault
             .seen_if(silence)
             .inspect("read the timer's messages", "journalctl -u kubewright-etcd-backup -n 50 --no-pager")
-            .repair("send a backup now, or see why that fails", SEND),
+            .repair("send a backup now, or see why that fails", send),
     ]
 }
 
 fn keys(look: &Look<'_>) -> Vec<Fault> {
-    let Some(copies) = &look.status.copies else { return Vec::new() };
+    look.status.backups.iter().flat_map(|copies| keys_of(look, copies)).collect()
+}
+
+fn keys_of(look: &Look<'_>, copies: &Copies) -> Vec<Fault> {
     let own = copies.schedule.policy.key_fingerprint.as_deref().unwrap_or_default();
     let note = |message: String| Fault::note(Part::Administration, BACKUP_KEY, message);
     let changed = copies.changed_key.iter().map(|given| {
@@ -163,6 +191,11 @@ fn keys(look: &Look<'_>) -> Vec<Fault> {
     let in_force = look.status.situation.backups.policy().map(|policy| &policy.key_fingerprint);
     let former =
         copies.other_keys.iter().filter(|(key, _)| Some(*key) != in_force).map(|(key, count)| match key {
+            Some(key) if copies.schedule.policy.is_local() => {
+                let place = &copies.schedule.policy.to;
+                note(format!("backups that need the former key {key} stay in {place}: {count}"))
+                    .decide(format!("keep that key, or delete the files whose names end with {key}.tar.age"))
+            }
             Some(key) => note(format!("backups that need the former key {key} stay at the target: {count}"))
                 .advise(
                     Step::decision("keep that key, or give them up")
@@ -176,15 +209,11 @@ fn keys(look: &Look<'_>) -> Vec<Fault> {
                     "kubewright etcd snapshot delete NAME",
                 )),
         });
-    let outdated = copies.has_outdated_sender.then(|| {
-        note("a node sends backups with Kubewright 0.3, which deletes old ones whatever their key".into())
-            .decide("update Kubewright on all control-plane nodes, at the latest before you change the key")
-    });
-    changed.chain(former).chain(outdated).collect()
+    changed.chain(former).collect()
 }
 
 fn drill(look: &Look<'_>) -> Vec<Fault> {
-    let Some(copies) = &look.status.copies else { return Vec::new() };
+    let Some(copies) = look.status.backups.first() else { return Vec::new() };
     let is_overdue = |since: &Timestamp| {
         let is_longer = |every: Duration| {
             (look.now.duration_since(*since) - DRILL_DELAY).as_secs_f64() > 2.0 * every.as_secs_f64()
@@ -229,7 +258,7 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
 }
 
 fn room_for_restore(look: &Look<'_>) -> Vec<Fault> {
-    let drill = look.status.copies.as_ref().and_then(|copies| copies.drill.as_ref());
+    let drill = look.status.backups.first().and_then(|copies| copies.drill.as_ref());
     let Some(reason) = drill.and_then(|drill| drill.lacking_room.as_ref()) else { return Vec::new() };
     let message = "at its last drill, this host lacked the room to restore the backup";
     let fault = Fault::note(Part::Administration, DRILL_CODE, message).seen(reason);

@@ -25,7 +25,6 @@ pub(super) const RULES: &[Rule] = &[
     alarms,
     disagreement,
     even,
-    alone,
     few_hosts,
     restore,
     events,
@@ -204,21 +203,6 @@ fn even(look: &Look<'_>) -> Vec<Fault> {
     vec![
         Fault::note(Part::Etcd, Code("doctor.etcd-even"), message)
             .decide("add or remove a control-plane node"),
-    ]
-}
-
-/// With one member and no snapshots, a disk failure loses all data.
-fn alone(look: &Look<'_>) -> Vec<Fault> {
-    if etcd(look).map(ClusterStatus::voters) != Some(1)
-        || look.status.backups.is_some()
-        || look.status.situation.backups.policy().is_some()
-    {
-        return Vec::new();
-    }
-    let message = "all data of the cluster is on one machine, and no snapshots are scheduled there";
-    vec![
-        Fault::note(Part::Etcd, Code("doctor.no-backup"), message)
-            .inspect("see how to schedule them", "kubewright etcd snapshot schedule --help"),
     ]
 }
 

@@ -26,7 +26,6 @@ mod registration;
 mod runtime;
 mod services;
 mod size;
-mod snapshots;
 mod static_pods;
 mod units;
 mod volumes;
@@ -70,7 +69,6 @@ pub(super) const LINUX: &Rules = &[
     size::RULES,
     administration::RULES,
     units::RULES,
-    snapshots::RULES,
     planned_stops::RULES,
     backups::RULES,
     age::RULES,

@@ -13,6 +13,7 @@ use kubeadm::observed::etcd::access;
 use kubeadm::observed::etcd::status::{ClusterStatus, find_quorum, status, survey};
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
+use kubeadm::plan::RunState;
 use kubeadm::situation::{Operation, Permit, records};
 
 use super::guard::{Kinship, PresentData, RestoreObjection, RestoreScope};
@@ -60,6 +61,9 @@ pub(super) async fn restore(
         if request.force { Ok(()) } else { decide(None, look_again(&look).await.as_ref(), &site.name) }
     };
     still_lost().await?;
+    if run.earlier.state != RunState::Unfinished {
+        request.backup.await?;
+    }
     let made = async |made: Making<'_>| {
         made.await?;
         still_lost().await

@@ -25,6 +25,7 @@ use std::time::Duration;
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::snapshot;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::context::backup_first::BackupFirst;
 use kubeadm::observed::etcd::events;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::self_hosted;
@@ -56,6 +57,8 @@ pub struct RestoreRequest<'a> {
     pub force: bool,
     pub is_confirmed: bool,
     pub answers: &'a mut dyn BufRead,
+    /// Saves the data that the restore discards.
+    pub backup: BackupFirst<'a>,
 }
 
 /// The member that `etcd restore` or `etcd recover` has built.

@@ -1,6 +1,5 @@
 //! Chooses the member to take a snapshot from, and retries, because etcd is down for a minute or two after a boot.
 
-use std::path::Path;
 use std::time::Duration;
 
 use cluster::etcd::{Client, EtcdError};
@@ -12,32 +11,23 @@ use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::observed::etcd::access::{self};
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
-use pki::CertificateKey;
 use tokio::time::{Instant, sleep};
 
-use super::{Place, SaveError, SaveRequest, own_cluster};
+use super::{SaveError, SaveRequest};
 
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(5);
-
-/// A snapshot that has arrived.
-pub(super) struct Attempted {
-    pub taken: Taken,
-    /// The cluster that etcd held before and after the snapshot. Only a directory needs to know it.
-    pub cluster: Option<String>,
-}
 
 /// Takes a snapshot, retrying etcd errors for as long as the request allows.
 pub(super) async fn take_within(
     context: Context<'_>,
     request: &SaveRequest,
-    file: &Path,
-    key: Option<&CertificateKey>,
-) -> Result<Attempted, SaveError> {
+    form: Form<'_>,
+) -> Result<Taken, SaveError> {
     let limit = request.patience;
     let deadline = Instant::now() + limit;
     let mut is_told = false;
     loop {
-        let failure = match attempt(context, request, file, key).await {
+        let failure = match attempt(context, request, form).await {
             Err(failure) if is_of_etcd(&failure) && Instant::now() < deadline => failure,
             outcome => return outcome,
         };
@@ -50,22 +40,11 @@ pub(super) async fn take_within(
     }
 }
 
-async fn attempt(
-    context: Context<'_>,
-    request: &SaveRequest,
-    file: &Path,
-    key: Option<&CertificateKey>,
-) -> Result<Attempted, SaveError> {
+async fn attempt(context: Context<'_>, request: &SaveRequest, form: Form<'_>) -> Result<Taken, SaveError> {
     let client = source(context, &access::connect_to(context, request.etcd).await?).await?;
     let site = EtcdMemberHost::observe_any(context.host)?;
-    let is_in_directory = matches!(request.place, Place::Directory { .. });
-    let before = if is_in_directory { own_cluster(context, request.etcd).await } else { None };
-    let (form, data) =
-        (key.map_or(Form::Plain, Form::Encrypted), site.as_ref().map(|site| site.directory.as_path()));
-    let taken = take(context.host, &client, file, form, data).await?;
-    // If a restore ends in between, the snapshot of an empty etcd must not pass for one of the restored cluster.
-    let is_same = before.is_some() && own_cluster(context, request.etcd).await == before;
-    Ok(Attempted { taken, cluster: before.filter(|_| is_same) })
+    let data = site.as_ref().map(|site| site.directory.as_path());
+    Ok(take(context.host, &client, &request.file, form, data).await?)
 }
 
 /// Whether the error comes from etcd and may be temporary. A full disk is not retried.

@@ -1,8 +1,6 @@
-//! Reads encrypted snapshots, and writes decrypted copies for etcd's own tools. `pki::StreamSealer` describes the
-//! format.
+//! Reads encrypted snapshots, and writes decrypted copies for etcd's own tools.
 //!
-//! Encryption is detected from the content, not the name, so that a schedule can change without two kinds of file
-//! names.
+//! Encryption is detected from the content, not the name, because users choose the names.
 
 use std::path::Path;
 
@@ -11,10 +9,11 @@ use host::{Explain, Host, HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::actions::etcd::space::{self, SpaceError};
+use pki::{BackupKey, StreamError};
 use thiserror::Error;
 
 use super::SealError;
-use super::sealed::read_key;
+use super::sealed::{open, read_key, sealed_path};
 
 /// Why a snapshot cannot be read, or decrypted.
 #[derive(Debug, Error)]
@@ -54,11 +53,11 @@ pub struct Decrypted {
 pub async fn decrypt(
     context: Context<'_>,
     snapshot: &Path,
-    key_file: &Path,
+    key_file: Option<&Path>,
     copy: &Path,
 ) -> Result<Decrypted, ReadError> {
     let host = context.host;
-    let source = source::<ReadError>(host, snapshot, Some(key_file))?;
+    let source = source::<ReadError>(host, snapshot, key_file)?;
     let site = EtcdMemberHost::observe_any(host)?;
     let directory = copy.parent().unwrap_or(copy);
     space::require(host, directory, source.size(), site.as_ref().map(|site| site.directory.as_path()))?;
@@ -73,6 +72,16 @@ pub(crate) fn source<'a, E: From<SnapshotError> + From<SealError>>(
     key_file: Option<&Path>,
 ) -> Result<Source<'a>, E> {
     Source::open(host, snapshot, || Ok(key_file.map(|path| read_key(host, path)).transpose()?))
+}
+
+/// Whether a snapshot needs this key: for itself or, if it is not encrypted, for the certificates and keys beside it.
+pub(crate) fn opens(host: &dyn Observe, snapshot: &Path, key: &BackupKey) -> bool {
+    match Source::open::<SnapshotError>(host, snapshot, || Ok(Some(key.clone()))) {
+        Ok(source) => source.is_encrypted() || open(host, &sealed_path(snapshot), key).is_ok(),
+        Err(e) => {
+            matches!(e, SnapshotError::Sealed { source: StreamError::NoEnd | StreamError::Part { .. }, .. })
+        }
+    }
 }
 
 /// Writes the unencrypted snapshot with mode 0600, and returns its trailing hash. The file gets its name only when it
@@ -123,8 +132,13 @@ mod tests {
             fs::write(place.at("key"), "1".repeat(64)).unwrap();
             fs::write(place.at("other"), "2".repeat(64)).unwrap();
             let key = read_key(&place.host, &place.at("key")).unwrap();
-            take_from(&place.host, &sent(), &place.at("etcd.db"), Form::Encrypted(key.certificate_key()))
-                .unwrap();
+            take_from(
+                &place.host,
+                &sent(),
+                &place.at("etcd.db"),
+                Form::Archive(key.identity(), &[], jiff::Timestamp::UNIX_EPOCH),
+            )
+            .unwrap();
             place
         }
 
@@ -136,7 +150,7 @@ mod tests {
             let (from, key, to) = (self.at(name), self.at(key), self.at("plain.db"));
             let testbed = Testbed::new(FakeHost::ready());
             let host = &self.host;
-            testbed.run(async |context| decrypt(Context { host, ..context }, &from, &key, &to).await).0
+            testbed.run(async |context| decrypt(Context { host, ..context }, &from, Some(&key), &to).await).0
         }
     }
 
@@ -182,7 +196,7 @@ mod tests {
                 &place.host,
                 &sent[..sent.len() - 1],
                 &place.at("cut.db"),
-                Form::Encrypted(key.certificate_key())
+                Form::Archive(key.identity(), &[], jiff::Timestamp::UNIX_EPOCH)
             )
             .is_err()
         );

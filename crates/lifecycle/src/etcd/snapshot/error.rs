@@ -31,7 +31,7 @@ pub enum SaveError {
     #[error(transparent)]
     Key(#[from] pki::BackupKeyError),
     /// The disk returns other bytes than were written.
-    #[error("the new snapshot in {directory} cannot be read back, so it was removed and the older ones stay")]
+    #[error("a new snapshot in {directory} cannot be read back")]
     ReadBack { directory: PathBuf, source: ReadError },
 }
 

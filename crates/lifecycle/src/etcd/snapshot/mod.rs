@@ -1,85 +1,58 @@
-//! Saves etcd snapshots, prunes old ones, and schedules them.
+//! Saves etcd snapshots in single files, and verifies them. Schedules and retention are in [`crate::backup`].
 
 mod attempt;
-mod directory;
 pub(crate) mod encrypted;
 mod error;
 mod kept;
-mod names;
-mod owners;
-mod restorable;
-mod retention;
-pub mod schedule;
-mod schedule_key;
-pub mod scheduled;
 pub(crate) mod sealed;
-mod watched;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use cluster::etcd::snapshot::{self, Snapshot};
+use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::artifacts::static_pod::Component;
+use cluster::etcd::snapshot::archive::SavedFile;
+use cluster::etcd::snapshot::{self, Snapshot, Source};
+use cluster::kube::ObjectPath;
 use host::files::FileSpec;
 use kubeadm::Context;
+use kubeadm::actions::etcd::take::Form;
 use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::context::event::{Notice, Warning};
-use kubeadm::observed::etcd::access::EtcdPurpose;
+use kubeadm::observed::etcd::access::{self, EtcdPurpose};
+use kubeadm::observed::manifest::Manifest;
+use kubeadm::observed::this_node;
+use kubeadm::situation::responding_server;
 use pki::{BackupKey, CertificateKey};
 
-use self::attempt::Attempted;
-use self::directory::Directory;
 use crate::etcd::utility;
 pub use encrypted::{Decrypted, ReadError, decrypt};
 pub use error::SaveError;
 pub(crate) use kept::{Kept, NODE_LINKS};
-pub(crate) use owners::own_cluster;
+use sealed::sealed_path;
 pub use sealed::{SealError, keys_of, read_key};
-use sealed::{Sealed, sealed_path};
 
-/// The options of `etcd snapshot save`.
+/// The options of `etcd snapshot save FILE`.
 #[derive(Clone, Debug)]
 pub struct SaveRequest {
     pub etcd: EtcdPurpose,
-    pub place: Place,
+    pub file: PathBuf,
     /// What to encrypt, and the key. With `None`, the snapshot is unencrypted and nothing is saved next to it.
     pub encryption: Option<(Encrypted, KeySource)>,
     /// How long to wait for etcd to deliver a snapshot.
     pub patience: Duration,
 }
 
-/// Where a snapshot goes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
-    File(PathBuf),
-    /// A file in this directory, named after the current time.
-    Directory {
-        /// The directory, which is created if needed.
-        path: PathBuf,
-        /// The number of newest snapshots to keep.
-        keep: usize,
-    },
-}
-
-/// The parts of a backup that are encrypted.
+/// The files that are encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encrypted {
     /// The cluster's certificates and keys, saved next to an unencrypted snapshot. They are needed to restore it on
     /// other machines.
     Pki,
-    /// The snapshot. Certificates and keys are not saved.
+    /// The snapshot, which is then a backup: it has the certificates and keys in it.
     Snapshot,
     /// The snapshot, and the certificates and keys next to it.
     All,
-}
-
-impl Encrypted {
-    fn has_pki(self) -> bool {
-        self != Self::Snapshot
-    }
-
-    fn has_snapshot(self) -> bool {
-        self != Self::Pki
-    }
 }
 
 /// The key that encrypts a backup.
@@ -105,89 +78,100 @@ pub struct Saved {
     pub encrypted: Option<Encrypted>,
     /// The decryption key, if it was newly generated.
     pub key: Option<CertificateKey>,
-    /// The older snapshots that were removed.
+    /// The older backups that were removed.
     pub removed: Vec<PathBuf>,
 }
 
 /// Takes a snapshot. A failed or interrupted run leaves no file under the final name.
 pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, SaveError> {
-    let begin = Instant::now();
-    let saving = Saving::prepare(context, request).await?;
-    let (file, attempted, removed) = match &request.place {
-        Place::File(file) => (file.clone(), saving.write(file).await?, Vec::new()),
-        Place::Directory { path, keep } => Directory { saving: &saving, path, keep: *keep }.save().await?,
+    let (begin, host, file) = (Instant::now(), context.host, &request.file);
+    let encrypted = request.encryption.as_ref().map(|(encrypted, _)| *encrypted);
+    let key = match &request.encryption {
+        None => None,
+        Some((_, KeySource::New)) => Some(BackupKey::of(CertificateKey::generate()?)?),
+        Some((_, KeySource::File(path))) => Some(read_key(host, path)?),
     };
+    let key_of = |part: Encrypted| {
+        key.as_ref().filter(|_| encrypted == Some(part) || encrypted == Some(Encrypted::All))
+    };
+    let has_files = key_of(Encrypted::Pki).is_some() || key.is_some() && this_node::has_control_plane(host);
+    let kept = if has_files { node_files(context).await? } else { Vec::new() };
+    let beside = key_of(Encrypted::Pki).map(|key| sealed::seal(&kept, key.certificate_key())).transpose()?;
+    let files: Vec<SavedFile> = kept.iter().map(Kept::saved).collect();
+    let archive =
+        key_of(Encrypted::Snapshot).map(|key| Form::Archive(key.identity(), &files, context.clock.now()));
+    let taken = attempt::take_within(context, request, archive.unwrap_or(Form::Plain)).await?;
+    if let Some(content) = &beside {
+        let written = host.write_file(&FileSpec::new(&sealed_path(file), 0o600, content));
+        // Nobody must take a snapshot without its keys for one that has them.
+        if written.is_err() && host.info(&sealed_path(file))?.is_none() {
+            host.remove_file(file)?;
+        }
+        written?;
+    }
     // Warn now if `etcdutl` is missing, rather than during a disaster.
-    if let Some(shortage) = utility::shortage(context.host).await {
+    if let Some(shortage) = utility::shortage(host).await {
         let [crictl, ctr] = utility::pull_commands(&shortage.image);
-        let pull = if context.host.find_program("crictl").is_some() { crictl } else { ctr };
+        let pull = if host.find_program("crictl").is_some() { crictl } else { ctr };
         context.tell(Warning::new(format!("{}: {pull}", shortage.advice)).into());
     }
     let is_key_new = matches!(request.encryption, Some((_, KeySource::New)));
     Ok(Saved {
-        sealed: saving.sealed.is_some().then(|| sealed_path(&file)),
-        file,
-        size: attempted.taken.size,
-        hash: attempted.taken.hash,
+        sealed: beside.map(|_| sealed_path(file)),
+        file: file.clone(),
+        size: taken.size,
+        hash: taken.hash,
         took: begin.elapsed(),
-        encrypted: request.encryption.as_ref().map(|(encrypted, _)| *encrypted),
-        key: saving.key.filter(|_| is_key_new).map(|key| key.certificate_key().clone()),
-        removed,
+        encrypted,
+        key: key.filter(|_| is_key_new).map(|key| key.certificate_key().clone()),
+        removed: Vec::new(),
     })
 }
 
-/// Checks that a snapshot can be saved in a directory and read back. It is removed again, and no other one is deleted.
-pub async fn check(context: Context<'_>, request: &SaveRequest) -> Result<(), SaveError> {
-    let (path, keep) = match &request.place {
-        Place::File(file) => (file.parent().unwrap_or(file), usize::MAX),
-        Place::Directory { path, keep } => (path.as_path(), *keep),
+/// Checks that a snapshot can be saved in a directory and read back. It is removed again.
+pub async fn check(context: Context<'_>, request: &SaveRequest, directory: &Path) -> Result<(), SaveError> {
+    let (host, file) = (context.host, directory.join(".kubewright-check.db"));
+    let is_new = host.info(directory)?.is_none();
+    host.create_directories(directory, 0o700)?;
+    let key = match &request.encryption {
+        Some((_, KeySource::File(path))) => read_key(host, path)?,
+        _ => BackupKey::of(CertificateKey::generate()?)?,
     };
-    Directory { saving: &Saving::prepare(context, request).await?, path, keep }.check().await
+    let checked = async {
+        let form = Form::Archive(key.identity(), &[], context.clock.now());
+        attempt::take_within(context, &SaveRequest { file: file.clone(), ..request.clone() }, form).await?;
+        let read =
+            async { Ok(snapshot::verify(&Source::open::<ReadError>(host, &file, || Ok(Some(key)))?).await?) };
+        read.await.map_err(|source| SaveError::ReadBack { directory: directory.into(), source })
+    };
+    let checked = checked.await;
+    host.remove_file(&file)?;
+    if is_new {
+        host.remove_if_empty(directory)?;
+    }
+    checked.map(drop)
 }
 
-/// A request whose steps without etcd are done. They come first, because they can fail too.
-struct Saving<'a> {
-    context: Context<'a>,
-    request: &'a SaveRequest,
-    key: Option<BackupKey>,
-    /// The encrypted certificates and keys, if they are saved too.
-    sealed: Option<Sealed>,
+/// The files of this control-plane node that a backup has. Volumes that are too large are named.
+pub(crate) async fn node_files(context: Context<'_>) -> Result<Vec<Kept>, SealError> {
+    let (kept, left) = sealed::of_node(context).await?;
+    left.into_iter().for_each(|path| context.tell(Notice::from(EtcdNotice::NotKept(path)).into()));
+    Ok(kept)
 }
 
-impl<'a> Saving<'a> {
-    async fn prepare(context: Context<'a>, request: &'a SaveRequest) -> Result<Self, SaveError> {
-        let mut saving = Self { context, request, key: None, sealed: None };
-        let Some((encrypted, source)) = &request.encryption else { return Ok(saving) };
-        let key = match source {
-            KeySource::New => BackupKey::of(CertificateKey::generate()?)?,
-            KeySource::File(path) => sealed::read_key(context.host, path)?,
-        };
-        if encrypted.has_pki() {
-            saving.sealed = Some(sealed::seal(context, key.certificate_key()).await?);
-        }
-        for path in saving.sealed.iter().flat_map(|sealed| &sealed.left) {
-            context.tell(Notice::from(EtcdNotice::NotKept(path.clone())).into());
-        }
-        Ok(Self { key: Some(key), ..saving })
+/// The UID of the cluster that this host's etcd holds, which is that of the namespace `kube-system`.
+pub async fn cluster_uid(context: Context<'_>) -> Option<String> {
+    let (etcd, api_server) =
+        (access::connect(context).await.ok()?, Manifest::read(context.host, Component::KubeApiServer).ok()?);
+    let prefix = api_server.as_ref().map_or_else(|| "/registry".into(), Manifest::etcd_prefix);
+    if let Some(uid) = etcd.cluster_uid(&prefix).await.ok()? {
+        return Some(uid);
     }
-
-    /// Writes a snapshot, and the certificates and keys beside it.
-    async fn write(&self, file: &Path) -> Result<Attempted, SaveError> {
-        let Self { context, request, key, sealed } = self;
-        let is_encrypted = request.encryption.as_ref().is_some_and(|(encrypted, _)| encrypted.has_snapshot());
-        let key = key.as_ref().filter(|_| is_encrypted).map(BackupKey::certificate_key);
-        let attempted = attempt::take_within(*context, request, file, key).await?;
-        if let Some(sealed) = sealed {
-            let (host, path) = (context.host, sealed_path(file));
-            let written = host.write_file(&FileSpec::new(&path, 0o600, &sealed.content));
-            // A snapshot without its keys must not displace one that has them, or fill the disk.
-            if written.is_err() && host.info(&path)?.is_none() {
-                host.remove_file(file)?;
-            }
-            written?;
-        }
-        Ok(attempted)
-    }
+    // Namespaces can be encrypted.
+    let path = ObjectPath::collection("v1", "Namespace", "").ok()?.named(KUBE_SYSTEM);
+    Some(
+        responding_server(context.host).await?.get(&path).await.ok()?["metadata"]["uid"].as_str()?.to_owned(),
+    )
 }
 
 /// A snapshot that is intact.

@@ -16,7 +16,7 @@ use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::restored;
 use kubeadm::situation::{SERVER_TIMEOUT, responding_server};
-use pki::{BackupKey, BackupKeyError, CertificateKey, StreamOpener};
+use pki::{AGE_MAGIC, BackupKey, BackupKeyError, CertificateKey};
 use thiserror::Error;
 
 use super::kept::{self, Kept};
@@ -90,7 +90,7 @@ pub fn keys_of(host: &dyn Observe, snapshot: &Path) -> PathBuf {
 }
 
 fn is_archive(host: &dyn Observe, path: &Path) -> bool {
-    host.read_part(path, 0, StreamOpener::HEADER).is_ok_and(|beginning| StreamOpener::is_age(&beginning))
+    host.read_part(path, 0, AGE_MAGIC.len()).is_ok_and(|beginning| beginning == AGE_MAGIC)
 }
 
 /// Reads a key from a file.
@@ -105,18 +105,9 @@ pub(crate) fn read_key_text(host: &dyn Observe, path: &Path) -> Result<Secret<St
     Ok(Secret::new(String::from_utf8_lossy(text.expose()).into_owned()))
 }
 
-/// The encrypted certificates and keys for a snapshot.
-pub(crate) struct Sealed {
-    pub content: Vec<u8>,
-    /// The volumes of control-plane components that were too large to save.
-    pub left: Vec<PathBuf>,
-}
-
 /// Encrypts the files of [`of_node`].
-pub(crate) async fn seal(context: Context<'_>, key: &CertificateKey) -> Result<Sealed, SealError> {
-    let (kept, left) = of_node(context).await?;
-    let plain = Secret::new(serde_json::to_vec(&kept).unwrap_or_default());
-    Ok(Sealed { content: key.seal(plain.expose())?, left })
+pub(crate) fn seal(kept: &[Kept], key: &CertificateKey) -> Result<Vec<u8>, SealError> {
+    Ok(key.seal(Secret::new(serde_json::to_vec(kept).unwrap_or_default()).expose())?)
 }
 
 /// This node's manifests, the files that its components read, and the stored configuration; and the volumes that are too large.
@@ -210,14 +201,11 @@ mod tests {
     /// Encrypts this host's files, then returns the decrypted files and the skipped volumes.
     fn reopened(machine: &mut FakeHost) -> (Vec<(String, Vec<u8>)>, Vec<PathBuf>) {
         let key = CertificateKey::generate().unwrap();
-        let sealed = kubeadm::testbed::Testbed::new(machine.clone())
-            .run(async |context| seal(context, &key).await)
-            .0
-            .unwrap();
-        machine.file(FILE, &sealed.content);
+        let (files, left) = kubeadm::testbed::Testbed::new(machine.clone()).run(of_node).0.unwrap();
+        machine.file(FILE, seal(&files, &key).unwrap());
         let kept = open(machine, Path::new(FILE), &BackupKey::of(key).unwrap()).unwrap();
         let of = |file: &Kept| (file.path.display().to_string(), file.content().expose().clone());
-        (kept.iter().map(of).collect(), sealed.left)
+        (kept.iter().map(of).collect(), left)
     }
 
     #[test]

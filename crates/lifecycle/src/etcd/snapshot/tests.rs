@@ -1,21 +1,16 @@
-//! Tests that snapshots, key files and schedules in format version 1 can still be read.
+//! Tests that snapshots and key files in format version 1 can still be read.
 
 use std::io::Read;
 
 use cluster::api::StoredConfiguration;
 use flate2::read::GzDecoder;
-use host::Observe;
 use host::local::LocalHost;
-use kubeadm::actions::unit;
 use kubeadm::config::load;
 use kubeadm::testbed::fake_host::FakeHost;
 use kubeadm::testbed::{Testbed, stored};
 use pki::{Certificate, PrivateKey};
 
 use super::*;
-
-const SERVICE: &str = "/etc/systemd/system/kubewright-etcd-snapshot.service";
-const TIMER: &str = "/etc/systemd/system/kubewright-etcd-snapshot.timer";
 
 /// Returns the files that were saved with the snapshot.
 fn kept() -> Vec<Kept> {
@@ -88,96 +83,4 @@ fn an_encrypted_snapshot_of_version_1_opens() {
     let Verified { snapshot, is_encrypted } = verified.unwrap();
     assert!(is_encrypted);
     assert_eq!((snapshot.size, snapshot.contents.members.as_slice()), (28_704, &["cp1".to_owned()][..]));
-}
-
-#[test]
-fn a_schedule_of_version_1_is_renewed_replaced_and_removed() {
-    let service = stored("schedule/kubewright-etcd-snapshot.service");
-    let mut machine = FakeHost::ready();
-    machine
-        .file("/usr/bin/kubewright", "this release")
-        .link("/proc/self/exe", "/usr/bin/kubewright")
-        .file(SERVICE, &service)
-        .file(TIMER, stored("schedule/kubewright-etcd-snapshot.timer"));
-    let testbed = Testbed::new(machine);
-    let text =
-        |host: &dyn Observe| String::from_utf8(host.read(Path::new(SERVICE)).unwrap().unwrap()).unwrap();
-
-    let (renewed, host) = testbed.run(async |context| unit::renew(context.host));
-    renewed.unwrap();
-    let expected = String::from_utf8(service).unwrap().replace("@/tmp/kubewright ", "@/usr/bin/kubewright ");
-    assert_eq!(text(&host), expected);
-
-    let schedule = schedule::Schedule {
-        every: Duration::from_secs(3600),
-        keep: 7,
-        directory: "/srv/other".into(),
-        encryption: None,
-    };
-    let (begun, host) = testbed.run(async |context| {
-        schedule::check(context, &schedule, schedule::AfterLoss::Refuse).await.unwrap().prove()?.begin()
-    });
-    begun.unwrap();
-    assert!(text(&host).contains("--directory /srv/other --keep 7"), "{}", text(&host));
-
-    let (ended, host) = testbed.run(async |context| schedule::end(context));
-    assert!(ended.unwrap());
-    assert!([SERVICE, TIMER].iter().all(|path| host.info(Path::new(path)).unwrap().is_none()));
-}
-
-/// Schedules encrypted snapshots with the key in `/root/backup.key`, and returns the question that this asks.
-async fn schedule_with_key(context: Context<'_>) -> Option<String> {
-    let schedule = schedule::Schedule {
-        every: Duration::from_secs(3600),
-        keep: 7,
-        directory: "/srv".into(),
-        encryption: Some((Encrypted::Pki, "/root/backup.key".into())),
-    };
-    let checked = schedule::check(context, &schedule, schedule::AfterLoss::Refuse).await.unwrap();
-    let question = checked.question();
-    checked.prove().unwrap().begin().unwrap();
-    question
-}
-
-#[test]
-fn a_snapshot_that_cannot_be_read_may_need_any_key() {
-    let mut machine = FakeHost::ready();
-    machine
-        .file("/root/backup.key", stored("snapshot/key"))
-        .file("/srv/etcd-20260101T000000Z.db", [1; 40])
-        .unreadable("/srv/etcd-20260101T000000Z.db.pki", std::io::ErrorKind::Other);
-    Testbed::new(machine).run(async |context| {
-        let key = super::schedule_key::ScheduleKey::read(context, Path::new("/root/backup.key")).unwrap();
-        assert!(key.is_needed_in(context, Path::new("/srv")));
-    });
-}
-
-#[test]
-fn a_schedule_keeps_its_key_and_never_deletes_the_last_copy_of_one() {
-    let mut machine = FakeHost::ready();
-    machine
-        .file("/usr/bin/kubewright", "this release")
-        .link("/proc/self/exe", "/usr/bin/kubewright")
-        .file("/root/backup.key", stored("snapshot/key"))
-        .file("/srv/etcd-20260101T000000Z.db", [1; 40])
-        .file("/srv/etcd-20260101T000000Z.db.pki", stored("snapshot/etcd.db.pki"));
-    let testbed = Testbed::new(machine);
-    testbed.run(async |context| {
-        let (host, given) = (context.host, Path::new("/root/backup.key"));
-        let copies =
-            || host.list(&context.state_directory.join("snapshot-keys")).unwrap().unwrap_or_default();
-        let observe =
-            || scheduled::Installed::load(context).unwrap().unwrap().observe(context, None).unwrap();
-        let former = read_key(host, given).unwrap().fingerprint();
-        assert_eq!((schedule_with_key(context).await, schedule_with_key(context).await), (None, None));
-        assert_eq!(observe().replaced_key, None);
-
-        host.write_file(&FileSpec::new(given, 0o600, "2".repeat(64).as_bytes())).unwrap();
-        assert_eq!(observe().replaced_key.unwrap().fingerprint, former);
-        assert!(schedule_with_key(context).await.unwrap().contains(&former));
-        assert_eq!((observe().replaced_key, copies().len()), (None, 2));
-
-        schedule::end(context).unwrap();
-        assert_eq!(copies(), [std::ffi::OsString::from(format!("{former}.key"))]);
-    });
 }

@@ -33,6 +33,7 @@ fn request(answers: &mut dyn io::BufRead) -> RestoreRequest<'_> {
         force: false,
         is_confirmed: true,
         answers,
+        backup: kubeadm::context::backup_first::without_backup(),
     }
 }
 

@@ -11,7 +11,7 @@ use pki::BackupKey;
 use serde::{Deserialize, Serialize};
 
 use super::file_change;
-use crate::backup::{self, BackupError, Place, Schedule, Settings};
+use crate::backup::{self, BackupError, Location, Place, Schedule, Settings};
 use crate::etcd::snapshot::read_key;
 use crate::node::NodeError;
 use crate::settings::own_settings::Altered;
@@ -36,12 +36,11 @@ impl BackupOrder {
     /// Files are compared by content and keys by fingerprint, so a schedule that was made by hand with the same values stays.
     pub(super) fn compare(&self, context: Context<'_>) -> Result<Vec<Altered>, NodeError> {
         // Damaged settings are replaced, as missing ones are.
-        let schedule = match Schedule::load(context) {
+        let schedule = match Schedule::load(context, Location::of(&self.settings.place.to)) {
             Err(BackupError::Host(e)) => return Err(e.into()),
             loaded => loaded.unwrap_or_default(),
         };
-        let has_timers =
-            schedule.as_ref().map_or(Ok(false), |it| backup::are_installed(context.host, &it.policy))?;
+        let has_timers = backup::are_installed(context)?;
         let (host, present) = (context.host, schedule.map(|schedule| schedule.settings(context)));
         let duration = |duration| GoDuration::from(duration).to_string();
         let values = |it: &Settings| {
@@ -92,15 +91,14 @@ pub fn receive_backup_files(context: Context<'_>, order: &BackupOrder) -> Result
     let (host, parent) = (context.host, Schedule::directory(context));
     let digest = hash(Secret::new(serde_json::to_vec(&order.files()).unwrap_or_default()).expose());
     let directory = parent.join(format!("{RECEIVED}{}", digest.get(digest.len() - 8..).unwrap_or_default()));
-    let used = Schedule::load(context).ok().flatten().map(|it| it.given_key).unwrap_or_default();
+    let schedules = Schedule::readable(context);
+    let is_used = |directory: &PathBuf| schedules.iter().any(|it| it.given_key.starts_with(directory));
     let received = host
         .list(&parent)?
         .unwrap_or_default()
         .into_iter()
         .filter(|name| name.to_string_lossy().starts_with(RECEIVED));
-    for former in
-        received.map(|name| parent.join(name)).filter(|it| *it != directory && !used.starts_with(it))
-    {
+    for former in received.map(|name| parent.join(name)).filter(|it| *it != directory && !is_used(it)) {
         host.remove_tree(&former, KeepTop::Remove)?;
     }
     host.create_directories(&directory, 0o700)?;

@@ -16,7 +16,7 @@ use kubeadm::observed::manifest::Manifest;
 use kubeadm::situation::{Feature, Operation, Permit, names};
 use serde::{Deserialize, Serialize};
 
-use crate::backup::{Schedule, Settings};
+use crate::backup::{Location, Schedule, Settings, local};
 use crate::encryption::{self, ProviderChoice};
 use crate::machine::prepare::http_proxy::{ProxyPlan, RuntimeExemption};
 use crate::machine::prepare::registries_only;
@@ -33,6 +33,8 @@ pub struct Features {
     pub files: Option<ApiServerFiles>,
     pub registries: Option<RegistryFiles>,
     pub backups: Option<BackupOrder>,
+    /// Whether the node is to keep local backups. `None` for a worker, and if `backups` are local.
+    pub local_backups: Option<bool>,
     /// The proxy of the file, with its password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http_proxy: Option<HttpProxySetting>,
@@ -48,6 +50,8 @@ pub struct FeatureChanges {
     /// The node's runtime does not read the registries.
     pub ignores_registries: bool,
     pub backups: Vec<Altered>,
+    /// Whether the node is to keep local backups, if it has to change for that.
+    pub local_backups: Option<bool>,
     /// The files of the HTTP proxy.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub http_proxy: Vec<Altered>,
@@ -80,7 +84,9 @@ pub fn compare_features(context: Context<'_>, wanted: &Features) -> Result<Featu
     };
     let proxy = wanted.http_proxy.as_ref().map(|setting| ProxyPlan::observe(context, setting)).transpose()?;
     let proxy_files = proxy.iter().flat_map(ProxyPlan::changed_files);
+    let local_backups_differ = wanted.local_backups.map(|it| local::differ(context, it)).transpose()?;
     Ok(FeatureChanges {
+        local_backups: wanted.local_backups.filter(|_| local_backups_differ == Some(true)),
         http_proxy: proxy_files
             .map(|(path, stays)| file_change(path.display(), context.host.exists(path), stays))
             .collect(),
@@ -116,7 +122,10 @@ pub fn find_features(context: Context<'_>) -> FoundFeatures {
         is_hardened: Feature::Hardened.is_on(context)
             && api_server.as_ref().is_some_and(|it| it.argument("kubelet-certificate-authority").is_some()),
         encryption: encryption::managed(context),
-        backups: Schedule::load(context).ok().flatten().map(|schedule| schedule.settings(context)),
+        backups: Schedule::load(context, Location::Remote)
+            .ok()
+            .flatten()
+            .map(|schedule| schedule.settings(context)),
         files: names_in(
             api_server
                 .and_then(|it| it.on_host(names::FILES))

@@ -1,0 +1,143 @@
+//! The key that is made for a cluster whose administrator has named none.
+//!
+//! Control-plane nodes share it through a Secret. That Secret is encrypted with a key that is derived from the service account key,
+//! so only these nodes can open it.
+
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::kube::{ApiError, Client, ObjectPath};
+use host::files::FileSpec;
+use host::{HostError, Secret};
+use kubeadm::Context;
+use kubeadm::observed::manifest::certificates_dir;
+use kubeadm::situation::names::{BACKUP_KEYS, SNAPSHOT_KEYS};
+use kubeadm::situation::{BackupSituation, responding_server};
+use pki::{AgeIdentity, BackupKey};
+use serde_json::{Value, json};
+
+use super::settings::{kept_key_file, read_key};
+use super::{BackupError, Location, Schedule};
+use crate::etcd::snapshot::encrypted::opens;
+use crate::etcd::snapshot::{SaveError, SealError};
+
+const SECRET: &str = "kubewright-backup-key";
+const ENTRY: &str = "key";
+
+/// The Secret, as a control-plane node sees it.
+struct SharedKey {
+    client: Client,
+    wrapping: BackupKey,
+    stored: Option<Value>,
+}
+
+impl SharedKey {
+    /// `None` on a host that has no service account key, or reaches no API server.
+    async fn observe(context: Context<'_>) -> Result<Option<Self>, BackupError> {
+        let path = certificates_dir(context.host).join("sa.key");
+        let Some(signing_key) = context.host.read(&path)?.map(Secret::new) else { return Ok(None) };
+        let Some(client) = responding_server(context.host).await else { return Ok(None) };
+        let wrapping = BackupKey::derived_from(signing_key.expose(), "kubewright.dev/backup/shared-key")
+            .map_err(|source| SealError::Key { path, source })?;
+        let secrets = ObjectPath::collection("v1", "Secret", KUBE_SYSTEM).map_err(ApiError::from)?;
+        let stored = client.find(&secrets.named(SECRET)).await?;
+        Ok(Some(Self { client, wrapping, stored }))
+    }
+
+    /// `None` if there is no Secret, or if it is from before a rotation of the service account key.
+    fn open(&self) -> Option<Secret<String>> {
+        let sealed = BASE64.decode(self.stored.as_ref()?["data"][ENTRY].as_str()?).ok()?;
+        let text = self.wrapping.certificate_key().open(&sealed).ok()?;
+        Some(Secret::new(str::from_utf8(&text).ok()?.to_owned()))
+    }
+
+    async fn store(&self, text: &Secret<String>) -> Result<(), BackupError> {
+        let sealed =
+            self.wrapping.certificate_key().seal(text.expose().as_bytes()).map_err(SealError::from)?;
+        let version = self.stored.as_ref().map(|stored| &stored["metadata"]["resourceVersion"]);
+        let metadata = json!({ "name": SECRET, "namespace": KUBE_SYSTEM, "resourceVersion": version });
+        let data = json!({ ENTRY: BASE64.encode(sealed) });
+        let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data });
+        match self.stored {
+            Some(_) => self.client.replace(&secret).await?,
+            None => self.client.create(&secret).await?,
+        };
+        Ok(())
+    }
+}
+
+/// Returns this node's file with the cluster's key. If the cluster has none, this node's key becomes it, or else a new one.
+pub(super) async fn obtain(context: Context<'_>) -> Result<PathBuf, BackupError> {
+    let is_race = |e: &ApiError| e.is_conflict() || e.is_already_exists();
+    let text = match agree(context).await {
+        Err(BackupError::Api(e)) if is_race(&e) => agree(context).await?,
+        agreed => agreed?,
+    };
+    let directory = context.state_directory.join(BACKUP_KEYS);
+    let key = BackupKey::parse(text.expose())
+        .map_err(|source| SealError::Key { path: directory.clone(), source })?;
+    let file = directory.join(format!("{}.key", key.fingerprint()));
+    context.host.create_directories(&directory, 0o700)?;
+    context.host.write_file(&FileSpec::new(&file, 0o600, text.expose().as_bytes()))?;
+    Ok(file)
+}
+
+async fn agree(context: Context<'_>) -> Result<Secret<String>, BackupError> {
+    let shared = SharedKey::observe(context).await?;
+    if let Some(text) = shared.as_ref().and_then(SharedKey::open) {
+        return Ok(text);
+    }
+    let own = match of_schedule(context)? {
+        Some(text) => Some(text),
+        None => files_in(context, BACKUP_KEYS)?
+            .first()
+            .map(|file| read_key(context, file))
+            .transpose()?
+            .map(|it| it.1),
+    };
+    let text = match own {
+        Some(text) => text,
+        None => Secret::new(format!("{}\n", *AgeIdentity::generate().map_err(SaveError::from)?)),
+    };
+    if let Some(shared) = shared {
+        shared.store(&text).await?;
+    }
+    Ok(text)
+}
+
+/// Shares the key of the local schedule again if the Secret is gone or no longer opens, so that new nodes get the same key.
+pub(super) async fn share(context: Context<'_>) -> Result<(), BackupError> {
+    if of_schedule(context)?.is_some() {
+        agree(context).await?;
+    }
+    Ok(())
+}
+
+/// The key of this node's local schedule, if it was made for the cluster.
+pub(super) fn of_schedule(context: Context<'_>) -> Result<Option<Secret<String>>, BackupError> {
+    let is_made =
+        |schedule: &Schedule| schedule.given_key.starts_with(context.state_directory.join(BACKUP_KEYS));
+    let schedule = Schedule::load(context, Location::Local)?.filter(is_made);
+    schedule.map(|schedule| Ok(read_key(context, &schedule.key_file(context))?.1)).transpose()
+}
+
+/// The file, among the keys that this node keeps, with the key of a backup or of a snapshot. `None` if it needs no key, or another one.
+pub fn key_for(context: Context<'_>, file: &Path) -> Option<PathBuf> {
+    // Users other than root cannot read these keys, and have to name theirs.
+    context.host.failed_reads().ignore_for_hint(|| {
+        let of_schedules = BackupSituation::kept_keys(context).unwrap_or_default();
+        let others =
+            [BACKUP_KEYS, SNAPSHOT_KEYS].map(|directory| files_in(context, directory).unwrap_or_default());
+        let mut all = of_schedules.iter().map(|key| kept_key_file(context, key)).chain(others.concat());
+        all.find(|path| read_key(context, path).is_ok_and(|(key, _)| opens(context.host, file, &key)))
+    })
+}
+
+fn files_in(context: Context<'_>, name: &str) -> Result<Vec<PathBuf>, HostError> {
+    let directory = context.state_directory.join(name);
+    let files =
+        context.host.list(&directory)?.unwrap_or_default().into_iter().map(|name| directory.join(name));
+    Ok(files.filter(|file| file.extension().is_some_and(|it| it == "key")).collect())
+}
