@@ -160,3 +160,9 @@ halt_timer() {
     systemctl daemon-reload; systemctl restart $unit.timer
     while [ "$(systemctl is-active $unit.service)" = activating ]; do sleep 1; done
 }
+
+LOCAL_BACKUPS=/var/lib/kubewright/local-backups
+# fill MOUNT: leaves a tmpfs only a little more room than its files take.
+fill() { mount -o remount,size=$(($(du -sk "$1" | cut -f1) + 200))k "$1"; }
+# schedule_directory [FLAGS]: the command of release 0.5.0 for encrypted snapshots.
+schedule_directory() { kubewright etcd snapshot schedule --directory /srv/b --every 1h --keep 2 --encrypt --with-pki --key-file backup.key "$@"; }
