@@ -75,6 +75,14 @@ async fn run(
     let api_server_image = api_server.image().unwrap_or(Component::KubeApiServer.name());
     let etcd_image = etcd.as_ref().and_then(Manifest::image).unwrap_or(etcd_image);
     sandbox
-        .run(&Trial { api_server, etcd: etcd.as_ref(), api_server_image, etcd_image, files: &files, data })
+        .run(&Trial {
+            api_server,
+            etcd: etcd.as_ref(),
+            api_server_image,
+            etcd_image,
+            files: &files,
+            restored: None,
+            data,
+        })
         .await
 }

@@ -167,36 +167,12 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::config::settings::Runtimes;
     use crate::plan::Record;
     use crate::testbed::fake_host::FakeHost;
     use crate::testbed::{Testbed, stored};
 
     fn request() -> InitRequest {
-        InitRequest {
-            config: Some("/root/kubeadm.yaml".into()),
-            init: cluster::api::v1beta4::InitConfiguration::default(),
-            cluster: cluster::api::v1beta4::ClusterConfiguration::default(),
-            typed_flags: Vec::new(),
-            allows_new_keys: false,
-            node_name: None,
-            ignore_preflight_errors: Vec::new(),
-            dry_run: None,
-            patches: None,
-            upload_certs: false,
-            show_tokens: true,
-            show_certificate_key: true,
-            kubeconfig: "/etc/kubernetes/admin.conf".into(),
-            kubeconfig_directory: "/etc/kubernetes".into(),
-            skip_phases: Vec::new(),
-            phase: None,
-            runtimes: Runtimes::LookedFor,
-            hardened: false,
-            shutdown_delay: None,
-            certificate_timers: false,
-            print_manifest: false,
-            network: None,
-        }
+        InitRequest { config: Some("/root/kubeadm.yaml".into()), ..InitRequest::default() }
     }
 
     #[test]

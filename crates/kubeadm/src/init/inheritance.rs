@@ -1,10 +1,8 @@
-//! What `init` takes over from a cluster with a past: its phases on a running node, and a whole run after a restore.
+//! What the phases of `init` take over from a running node.
 
 use std::path::Path;
 
-use cluster::api::StoredConfiguration;
-use cluster::api::address_moves::AddressMoves;
-use cluster::api::internal::{Arg, ClusterConfiguration, HostPathMount, InitConfiguration};
+use cluster::api::internal::{Arg, HostPathMount, InitConfiguration};
 use cluster::artifacts::layout::KUBELET_CONFIG;
 use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
@@ -13,7 +11,6 @@ use host::HostError;
 
 use super::InitError;
 use crate::actions::components::disruption::Outage;
-use crate::config::load;
 use crate::config::selection::Selection;
 use crate::control_plane::artifacts::Artifacts;
 use crate::control_plane::edits::{self, Edits, Succession};
@@ -21,7 +18,6 @@ use crate::control_plane::hardened;
 use crate::observed::encryption::{Provider, providers_of};
 use crate::observed::manifest::{Manifest, certificates_dir};
 use crate::observed::manifest_notes::ManifestNotes;
-use crate::observed::{api_servers, restored};
 use crate::situation::Feature;
 use crate::{Context, Difference, Event};
 
@@ -33,18 +29,11 @@ pub(super) async fn of_manifests(
     last_pods: &[Manifest],
     artifacts: &mut Artifacts,
 ) -> Result<ManifestNotes, InitError> {
-    let (old, former_node, edits) = if selection.is_whole() {
-        let (saved, former_node) = saved_manifests(context, config)?;
-        (saved, former_node, Edits::Keep)
-    } else {
-        let (old, edits) = replaced_by_phase(context, selection, last_pods, artifacts)?;
-        (old, config.clone(), edits)
-    };
+    let (old, edits) = replaced_by_phase(context, selection, last_pods, artifacts)?;
     if old.is_empty() {
         return Ok(edits::first_notes(artifacts, config));
     }
-    let former = saved_configuration(context).filter(|_| selection.is_whole());
-    let succession = Succession { context, old, config: &former_node, former: former.as_ref() };
+    let succession = Succession { context, old, config, former: None };
     let inherited = succession.inherit_into(edits::manifests_in(artifacts), edits).await?;
     inherited.warn(context);
     inherited.apply_to(artifacts);
@@ -59,6 +48,9 @@ fn replaced_by_phase(
     last_pods: &[Manifest],
     artifacts: &Artifacts,
 ) -> Result<(Vec<Manifest>, Edits), HostError> {
+    if selection.is_whole() {
+        return Ok((Vec::new(), Edits::Keep));
+    }
     let (host, notes) = (context.host, ManifestNotes::load(context)?);
     let choice =
         if context.does(Difference::AsksAboutManifestEdits) { Edits::Remembered } else { Edits::Drop };
@@ -115,46 +107,6 @@ pub(super) async fn check_quorum(
         Outage::of(&[etcd]).with_overrides(Default::default()).check(context).await.map_err(refused)?;
     }
     Ok(())
-}
-
-/// The configuration of the snapshot, as opposed to the file that the user may have edited since the restore.
-fn saved_configuration(context: Context<'_>) -> Option<ClusterConfiguration> {
-    let cluster =
-        String::from_utf8(context.host.read(&restored::saved_configuration(context)).ok()??).ok()?;
-    let stored = StoredConfiguration { cluster, ..StoredConfiguration::default() };
-    Some(load::stored(context, &stored, &mut Vec::new()).ok()?.cluster)
-}
-
-/// The manifests that a restore has brought, with this host's address, and the configuration of the node that had them.
-fn saved_manifests(
-    context: Context<'_>,
-    config: &InitConfiguration,
-) -> Result<(Vec<Manifest>, InitConfiguration), HostError> {
-    let mut former_node = config.clone();
-    let read = |component| {
-        let saved = context.host.read_text(&restored::manifest(context, component))?;
-        Ok::<_, HostError>(saved.map(|text| String::from_utf8_lossy(&text).into_owned()))
-    };
-    let api_server =
-        read(Component::KubeApiServer)?.and_then(|text| Manifest::parse(&text, Component::KubeApiServer));
-    // A restore puts the CA in place. Without it, kubeadm has reset the host since, and this is another cluster.
-    let has_ca = context.host.exists(&Path::new(&config.cluster.certificates_dir).join("ca.crt"));
-    let Some(endpoint) = api_server.filter(|_| has_ca).and_then(|it| api_servers::server(it.pod())) else {
-        return Ok((Vec::new(), former_node));
-    };
-    former_node.local_api_endpoint.bind_port = endpoint.bind_port;
-    let mut saved = Vec::new();
-    for component in Component::ALL {
-        let text = read(component)?.map(|text| {
-            AddressMoves::between(&endpoint.advertise_address, &config.local_api_endpoint.advertise_address)
-                .apply(&text)
-        });
-        saved.extend(text.and_then(|text| Manifest::parse(&text, component)));
-    }
-    if let Some(name) = saved.iter().find_map(|etcd| etcd.argument("name")) {
-        former_node.node_registration.name = name.into();
-    }
-    Ok((saved, former_node))
 }
 
 /// Keeps the settings of this node's features in a configuration that is about to replace the stored one.

@@ -13,7 +13,7 @@ mod inheritance;
 mod own_cluster;
 mod position;
 mod request;
-mod restored_workloads;
+mod restored;
 mod trial;
 
 use std::path::{Path, PathBuf};
@@ -29,6 +29,7 @@ use crate::control_plane::kept_patches;
 use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, PHASES, Upload, plan_init};
 pub use error::InitError;
 pub use request::InitRequest;
+pub use restored::{SavedHost, write_restored_files};
 
 use crate::actions::act::{Beginning, DryRun, Executor};
 use crate::actions::certificates::key_forge::KeyForge;
@@ -53,6 +54,7 @@ use crate::observed::manifest_notes::ManifestNotes;
 use crate::situation::{Operation, Permit, records};
 use config::Loaded;
 use position::Position;
+use restored::SavedNode;
 
 /// The result of `init`.
 #[derive(Debug)]
@@ -96,11 +98,12 @@ pub enum ShownKey {
 pub async fn run(context: Context<'_>, request: &InitRequest) -> Result<InitReport, InitError> {
     let mut loaded = resolve(context, request).await?;
     let selection = select(request, &mut loaded.config);
+    let saved = if request.phase.is_none() { SavedNode::load(context, &mut loaded.config)? } else { None };
     let config = &loaded.config;
     let overlay = Overlay::over(context.host);
     // A dry run sees only the overlay, so no step can change the real host.
     let host = if config.dry_run { &overlay } else { context.host };
-    let init = Init::new(Context { host, ..context }, request, config, selection)?;
+    let init = Init::new(Context { host, ..context }, request, config, selection, saved)?;
     let (artifacts, notes) = init.render(&loaded.last_pods).await?;
     let plan = init.plan(&artifacts, &loaded.generated_tokens)?;
     if request.print_manifest {
@@ -214,6 +217,8 @@ struct Init<'a> {
     selection: Selection,
     authority_keys: AuthorityKeys,
     upload: Upload,
+    /// The node that a whole run puts back, after a restore.
+    saved: Option<SavedNode>,
 }
 
 impl<'a> Init<'a> {
@@ -225,6 +230,7 @@ impl<'a> Init<'a> {
         request: &'a InitRequest,
         config: &'a InitConfiguration,
         selection: Result<Selection, InitError>,
+        saved: Option<SavedNode>,
     ) -> Result<Self, InitError> {
         let layout = layout(context, request, config);
         let owners = external_ca::detect(context, config, &request.kubeconfig_directory)?;
@@ -239,18 +245,38 @@ impl<'a> Init<'a> {
         if selection.is_whole() {
             require_dependencies(&selection)?;
         }
-        Ok(Self { context, request, config, layout, selection, authority_keys: owners.cluster, upload })
+        Ok(Self {
+            context,
+            request,
+            config,
+            layout,
+            selection,
+            authority_keys: owners.cluster,
+            upload,
+            saved,
+        })
+    }
+
+    fn is_hardened(&self) -> bool {
+        self.request.hardened || self.saved.as_ref().is_some_and(SavedNode::is_hardened)
     }
 
     /// Renders all files and objects before anything is changed, and returns what the node has to note of its manifests.
     async fn render(&self, last_pods: &[Manifest]) -> Result<(Artifacts, ManifestNotes), InitError> {
         let context = self.context;
-        let etcd_user = self.request.hardened.then(|| artifacts::plan_etcd_user(context)).transpose()?;
+        let has_etcd_user = self.saved.as_ref().map_or(self.request.hardened, SavedNode::has_etcd_user);
+        let etcd_user = has_etcd_user.then(|| artifacts::plan_etcd_user(context)).transpose()?;
         let mut artifacts =
             artifacts::render(context, self.config, self.authority_keys, &self.selection, etcd_user)?;
-        let notes =
-            inheritance::of_manifests(context, self.config, &self.selection, last_pods, &mut artifacts)
-                .await?;
+        let notes = match &self.saved {
+            Some(saved) => {
+                saved.replace_rendered(context, self.config, self.authority_keys, &mut artifacts)?
+            }
+            None => {
+                inheritance::of_manifests(context, self.config, &self.selection, last_pods, &mut artifacts)
+                    .await?
+            }
+        };
         if let Some(manifest) = artifacts.etcd.take() {
             let manifest = prevent_empty_etcd_cluster(context.host, manifest).await?;
             inheritance::check_quorum(context, &self.selection, &manifest).await?;
@@ -275,9 +301,13 @@ impl<'a> Init<'a> {
             show_tokens: self.request.show_tokens,
             selection: &self.selection,
             trial: trial::plan(self.context, self.config, artifacts),
-            hardened: self.request.hardened.then(|| hardened::plan(self.context.host, true)).transpose()?,
+            hardened: self.is_hardened().then(|| hardened::plan(self.context.host, true)).transpose()?,
         };
-        Ok(plan_init(self.config, &inputs))
+        let mut plan = plan_init(self.config, &inputs);
+        if let Some(saved) = &self.saved {
+            self.adapt_plan(saved, artifacts, &mut plan)?;
+        }
+        Ok(plan)
     }
 
     /// Runs the full operation with a record, resuming an unfinished run if there is one.
@@ -291,9 +321,17 @@ impl<'a> Init<'a> {
         let context = self.context;
         let run = Run::open(context, records::INIT, Permit::on_host(context, Operation::Init)?)?;
         let earlier = &run.earlier;
-        let mut api = self.api();
-        let position =
-            position::observe(context.host, &mut api, self.config, &self.layout, artifacts, earlier).await?;
+        let (mut api, is_restore) = (self.api(), self.saved.is_some());
+        let position = position::observe(
+            context.host,
+            &mut api,
+            self.config,
+            &self.layout,
+            artifacts,
+            earlier,
+            is_restore,
+        )
+        .await?;
         let mut recorded = earlier.intent.clone();
         if position == Position::Finished {
             // If the record has another version than the manifests, the control plane was upgraded since. That is no
@@ -338,7 +376,10 @@ impl<'a> Init<'a> {
         former_control_plane::forget(context)?;
         run.forget_former_node()?;
         let mut executor = self.executor(keys).beginning(beginning);
-        let outcome = self.carry_out_whole(&run, &mut executor, plan, artifacts).await;
+        let outcome = match &self.saved {
+            Some(saved) => self.carry_out_restored(saved, &run, &mut executor, (plan, artifacts)).await,
+            None => self.carry_out_whole(&run, &mut executor, plan, artifacts).await,
+        };
         // Images and arguments are checked before anything is written. Drop the record, so that the user can retry with
         // other settings.
         if earlier.state == RunState::None
@@ -349,7 +390,7 @@ impl<'a> Init<'a> {
         outcome?;
         notes.save(context)?;
         kept_patches::save(context, self.config.patches_directory.as_deref(), &Selection::everything())?;
-        if self.request.certificate_timers {
+        if !self.restore_timers().await? && self.request.certificate_timers {
             certificate_timers::set_up(context, &run, &mut executor, &self.timers()).await?;
         }
         run.end()?;
@@ -431,7 +472,7 @@ impl<'a> Init<'a> {
             tokens: tokens.into_iter().map(show).collect(),
             shared_endpoint: !self.config.cluster.control_plane_endpoint.is_empty(),
             certificate_key: shown(&self.upload),
-            hardened: self.request.hardened,
+            hardened: self.is_hardened(),
             has_network: network::is_set_up(self.context.host)?,
         }))
     }

@@ -41,7 +41,7 @@ pub enum Position {
 }
 
 /// Inspects the host. A manifest that equals what this run would write comes from an earlier run with the same settings. A
-/// different manifest is foreign, and preflight checks will report it.
+/// different manifest is foreign, and preflight checks will report it, unless a run that `is_restore` has left it unfinished.
 pub async fn observe(
     host: &dyn Observe,
     api: &mut ApiAccess,
@@ -49,6 +49,7 @@ pub async fn observe(
     layout: &Layout,
     artifacts: &Artifacts,
     fold: &Fold,
+    is_restore: bool,
 ) -> Result<Position, HostError> {
     let etcd = artifacts.etcd.iter().map(|manifest| ("etcd", manifest));
     let control_plane = artifacts.control_plane.iter().map(|(name, manifest)| (*name, manifest));
@@ -62,6 +63,7 @@ pub async fn observe(
             {
                 _ = paths.insert(path);
             }
+            Some(_) if is_restore && fold.state == RunState::Unfinished => _ = paths.insert(path),
             Some(_) => return Ok(Position::Fresh),
             None => {}
         }

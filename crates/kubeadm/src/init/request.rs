@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use cluster::api::v1beta4::{ClusterConfiguration, InitConfiguration};
+use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBERNETES_DIR};
 
 use crate::config::settings::Runtimes;
 use crate::network::Source;
@@ -53,4 +54,34 @@ pub struct InitRequest {
     pub print_manifest: bool,
     /// The Pod network to install afterwards, for which the cluster needs a Pod CIDR.
     pub network: Option<Source>,
+}
+
+/// A whole run without any flag.
+impl Default for InitRequest {
+    fn default() -> Self {
+        Self {
+            config: None,
+            init: InitConfiguration::default(),
+            cluster: ClusterConfiguration::default(),
+            typed_flags: Vec::new(),
+            allows_new_keys: false,
+            node_name: None,
+            ignore_preflight_errors: Vec::new(),
+            dry_run: None,
+            patches: None,
+            upload_certs: false,
+            show_tokens: true,
+            show_certificate_key: true,
+            kubeconfig: ADMIN_KUBECONFIG.into(),
+            kubeconfig_directory: KUBERNETES_DIR.into(),
+            skip_phases: Vec::new(),
+            phase: None,
+            runtimes: Runtimes::LookedFor,
+            hardened: false,
+            shutdown_delay: None,
+            certificate_timers: false,
+            print_manifest: false,
+            network: None,
+        }
+    }
 }

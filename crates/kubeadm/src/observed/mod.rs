@@ -25,6 +25,7 @@ pub mod node_files;
 pub mod node_limit;
 pub mod node_object;
 pub mod packages;
+pub mod pod_user;
 pub mod pod_volumes;
 pub mod private_place;
 pub mod restored;

@@ -29,6 +29,16 @@ pub fn skipped_volumes(context: Context<'_>) -> PathBuf {
     context.state_directory.join(MANIFESTS).join("skipped-volumes")
 }
 
+/// Where a restore puts the owners and the timers of the saved host.
+pub fn saved_host(context: Context<'_>) -> PathBuf {
+    context.state_directory.join(MANIFESTS).join("host.json")
+}
+
+/// Where a restore puts the former certificate of the API server, whose names the new one keeps.
+pub fn api_server_certificate(context: Context<'_>) -> PathBuf {
+    context.state_directory.join(MANIFESTS).join("apiserver.crt")
+}
+
 /// Where a restore puts the policy by which the backup was sent.
 pub fn saved_backup_policy(context: Context<'_>) -> PathBuf {
     context.state_directory.join(MANIFESTS).join("backups.json")

@@ -1,5 +1,6 @@
 //! Plans: phases and steps as data, the record of what was done, and the interpreter. Knows nothing of Kubernetes.
 
+pub mod blank;
 pub(crate) mod dry_run;
 mod interpreter;
 pub mod overlay;

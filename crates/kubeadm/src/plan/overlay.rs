@@ -34,6 +34,8 @@ struct Layer {
     files: BTreeMap<PathBuf, WouldBe>,
     /// Directories that would be made, with their permission bits.
     directories: BTreeMap<PathBuf, u32>,
+    /// The user and group IDs of those directories that would be given to somebody.
+    directory_owners: BTreeMap<PathBuf, (u32, u32)>,
     removed: BTreeSet<PathBuf>,
 }
 
@@ -122,12 +124,14 @@ impl Observe for Overlay<'_> {
             }));
         }
         let directory = layer.directories.get(path).copied();
+        let (uid, gid) = layer.directory_owners.get(path).copied().unwrap_or_default();
         drop(layer);
         if self.is_removed(path) {
             return Ok(None);
         }
         let found = self.base.info(path)?;
-        Ok(found.or_else(|| directory.map(|mode| made(FileKind::Directory, mode, 0))))
+        Ok(found
+            .or_else(|| directory.map(|mode| FileInfo { uid, gid, ..made(FileKind::Directory, mode, 0) })))
     }
 
     fn modified(&self, path: &Path) -> Option<SystemTime> {
@@ -260,14 +264,20 @@ impl Host for Overlay<'_> {
     }
 
     fn set_mode(&self, path: &Path, mode: u32) -> Result<(), HostError> {
-        if let Some(file) = self.layer().files.get_mut(path) {
-            file.mode = mode;
+        let Layer { files, directories, .. } = &mut *self.layer();
+        if let Some(found) = files.get_mut(path).map(|file| &mut file.mode).or(directories.get_mut(path)) {
+            *found = mode;
         }
         Ok(())
     }
 
-    /// The overlay does not track later changes of the owner.
-    fn set_owner(&self, _path: &Path, _user: u32, _group: u32) -> Result<(), HostError> {
+    /// Only what the overlay has created changes its owner.
+    fn set_owner(&self, path: &Path, user: u32, group: u32) -> Result<(), HostError> {
+        let mut layer = self.layer();
+        match layer.files.get_mut(path) {
+            Some(file) => file.owner = Some((user, group)),
+            None => _ = layer.directory_owners.insert(path.into(), (user, group)),
+        }
         Ok(())
     }
 

@@ -20,6 +20,7 @@ pub mod names {
     pub const SNAPSHOT_TIMER: &str = "kubewright-etcd-snapshot";
     pub const BACKUP_TIMER: &str = "kubewright-etcd-backup";
     pub const DRILL_TIMER: &str = "kubewright-etcd-drill";
+    pub const DOCTOR_TIMER: &str = "kubewright-doctor";
     pub const PROXY_SERVICE: &str = "kubewright-proxy";
     /// The settings of backups, and what `cluster apply` has brought for them, in the state directory.
     pub const BACKUPS: &str = "backup";

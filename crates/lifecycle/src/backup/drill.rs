@@ -1,15 +1,19 @@
-//! `etcd drill`: shows that a backup can be restored, by the checks of a restore and by starting etcd and an API server from it.
+//! `etcd drill`: shows that a backup can be restored. It restores the backup in memory, and starts etcd and the API server of the result.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use cluster::artifacts::images::etcd_image;
 use cluster::artifacts::static_pod::Component;
-use host::{Diagnostic, HostError};
+use cluster::etcd::snapshot::archive::SavedFile;
+use host::{Diagnostic, HostError, Secret};
 use jiff::Timestamp;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::actions::etcd::space::SpaceError;
+use kubeadm::init::InitError;
 use kubeadm::observed::manifest::Manifest;
+use kubeadm::plan::blank::Blank;
+use kubeadm::plan::overlay::{Overlay, WouldBe};
 use kubeadm::situation::{BackupPolicy, Operation};
 use kubeadm::{Context, Event};
 use serde::{Deserialize, Serialize};
@@ -21,7 +25,6 @@ use super::settings::read_key;
 use super::{BackupError, Catalog, Copy, Destination, Folder, Occasion, cluster_uid, fetch, unnamed_keys};
 use crate::etcd::disk_thresholds;
 use crate::etcd::restore::{BackupContents, EmptyHostPlan, RestoreError, require_readable, room};
-use crate::etcd::snapshot::Kept;
 use crate::sandbox::{Census, Data, PROGRAMS_ROOM, Sandbox, Trial, Verdict};
 
 /// A drill that has ended.
@@ -236,7 +239,7 @@ async fn record(context: Context<'_>, catalog: &Catalog<'_>, folder: &Folder, dr
     }
 }
 
-/// Plans a restore on an empty host, and then starts the backup in the sandbox.
+/// Restores the files on an empty host in memory, and starts its manifests with the backup's data in the sandbox.
 async fn try_restore(
     context: Context<'_>,
     sandbox: &Sandbox<'_>,
@@ -251,23 +254,38 @@ async fn try_restore(
         .transpose()
         .map_err(|flaw: Flaw| Verdict::Failed(flaw.reason().into()))?;
     let plan = EmptyHostPlan::for_former_address(context, &backup, &source).await.map_err(refused)?;
-    let api_server = backup
-        .manifest(Component::KubeApiServer)
-        .ok_or_else(|| Verdict::NotRun("it has no manifest of the API server".into()))?;
+    let no_manifest = || Verdict::NotRun("it has no manifest of the API server".into());
+    backup.manifest(Component::KubeApiServer).ok_or_else(no_manifest)?;
+    let machine = Blank("drill");
+    let restored = Overlay::over(&machine);
+    plan.install_in_memory(context, &backup, &restored).await.map_err(|error| match error {
+        InitError::Host(_) => Verdict::not_run(error),
+        _ => Verdict::failed(error),
+    })?;
+    let api_server = Manifest::read(&restored, Component::KubeApiServer)?.ok_or_else(no_manifest)?;
+    let etcd = Manifest::read(&restored, Component::Etcd)?;
     let prefix = format!("{}/secrets/", api_server.etcd_prefix());
     let stored = plan.protections.values().filter(|(key, _)| key.starts_with(&prefix)).count() as u64;
-    // The backup's arguments belong to the backup's version. For an external etcd, the version's own image has to do.
-    let saved_image = backup.manifest(Component::Etcd).as_ref().and_then(Manifest::image).map(String::from);
-    let etcd_image = saved_image.unwrap_or_else(|| etcd_image(&plan.cluster));
+    // For an external etcd, the version's own image has to do.
+    let etcd_image = etcd
+        .as_ref()
+        .and_then(Manifest::image)
+        .map_or_else(|| etcd_image(&plan.config.cluster), String::from);
     require_readable(backup.database.storage_version.as_deref(), &etcd_image).map_err(Verdict::not_run)?;
     // The sandbox needs the memory.
     drop(plan);
+    let saved = |(path, file): (PathBuf, WouldBe)| SavedFile {
+        path,
+        mode: file.mode,
+        content: Secret::new(file.content),
+    };
     let trial = Trial {
         api_server: &api_server,
-        etcd: None,
+        etcd: etcd.as_ref(),
         api_server_image: api_server.image().unwrap_or_default(),
         etcd_image: &etcd_image,
-        files: &backup.files.iter().map(Kept::saved).collect::<Vec<_>>(),
+        files: &Vec::from_iter(restored.files().into_iter().map(saved)),
+        restored: Some(&restored),
         data: Some(Data { file, key: &key_text, size: source.size() }),
     };
     match sandbox.run(&trial).await? {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use cluster::artifacts::static_pod::Component;
 use kubeadm::Context;
+use kubeadm::observed::api_servers;
 use pki::Certificate;
 use serde_json::Value;
 
@@ -24,6 +25,8 @@ pub struct Inventory {
     pub authorities: Vec<String>,
     /// Where its etcd members served their clients.
     pub members: Vec<SocketAddr>,
+    /// Where the API server of the node that has made it was reached.
+    pub api_server: Option<SocketAddr>,
     pub has_external_etcd: bool,
     /// The data directory of its etcd member, unless etcd is external.
     pub data_directory: Option<PathBuf>,
@@ -60,6 +63,9 @@ impl Inventory {
                 .iter()
                 .filter_map(|url| url.split_once("://")?.1.parse().ok())
                 .collect(),
+            api_server: api_servers::server(api_server.pod()).and_then(|it| {
+                Some(SocketAddr::new(it.advertise_address.parse().ok()?, it.bind_port.try_into().ok()?))
+            }),
             has_external_etcd: backup.manifest(Component::Etcd).is_none(),
             data_directory: backup.manifest(Component::Etcd).and_then(|etcd| etcd.file("data-dir")),
             database_size: source.size(),

@@ -16,7 +16,7 @@ use thiserror::Error;
 
 use super::{Cause, Diagnosis};
 
-const NAME: &str = "kubewright-doctor";
+const NAME: &str = kubeadm::situation::names::DOCTOR_TIMER;
 
 /// Why the watch could not be set up.
 #[derive(Debug, Error)]

@@ -37,11 +37,23 @@ pub struct RestoreRecord {
     pub is_past_return: bool,
     /// Set once an empty host has the backup, and `init` may begin.
     pub init: Option<RestoredInit>,
+    /// Set if the restored cluster has another endpoint than the backup. Versions 1 and 2 lack this field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub moved_endpoint: Option<EndpointMove>,
     /// Whether lost nodes and stale Leases were removed.
     pub is_cleaned: bool,
     /// What was left to the user by then. A resumed run does not repeat the commands that have reported it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tasks: Vec<Task>,
+}
+
+/// A change of the control-plane endpoint, which the surviving workers have to follow.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndpointMove {
+    /// The endpoint of the backup.
+    pub from: String,
+    /// The endpoint of the restored cluster.
+    pub to: String,
 }
 
 /// Something that a node must still do after a restore.
@@ -69,7 +81,7 @@ impl Task {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RestoredInit {
-    /// Whether the cluster was created with `--hardened`.
+    /// Whether `init` gets `--hardened`. Only 0.5.0 and earlier releases ask for that, and their runs must resume unchanged.
     pub is_hardened: bool,
     /// The preflight check that would reject the restored data.
     pub ignored_check: Option<String>,
@@ -200,10 +212,12 @@ mod tests {
     }
 
     #[test]
-    fn a_record_of_version_2_opens_whole() {
-        let text = stored("../v2/cluster-restore/cluster-restore.json");
-        let record = observe(&[("cluster-restore.json", text.clone())]).record.unwrap();
-        assert_eq!(serde_json::to_vec_pretty(&record).unwrap(), text);
+    fn records_of_versions_2_and_3_open_whole() {
+        for folder in ["v2", "v6"] {
+            let text = stored(&format!("../{folder}/cluster-restore/cluster-restore.json"));
+            let record = observe(&[("cluster-restore.json", text.clone())]).record.unwrap();
+            assert_eq!(serde_json::to_vec_pretty(&record).unwrap(), text);
+        }
     }
 
     #[test]

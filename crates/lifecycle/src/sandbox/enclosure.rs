@@ -9,6 +9,7 @@ use host::{FileKind, Host, HostError, Secret};
 use rustix::mount::{MountFlags, mount, mount_bind, mount_remount};
 
 use super::order::{OWN, Order};
+use super::ownership::{self, DIRECTORY_MODE};
 use super::programs::PROGRAMS;
 
 /// What programs may need of the host. The libraries are for those that are not linked statically.
@@ -18,13 +19,16 @@ const OF_HOST: [&str; 7] =
 /// Returns the directory, which is in memory but for what it shows read-only.
 pub(super) fn build(host: &dyn Host, order: &Order) -> Result<PathBuf, HostError> {
     let root = order.directory.join("root");
-    mount("sandbox", &root, "tmpfs", MountFlags::NOSUID, c"mode=700,size=100%")
+    mount("sandbox", &root, "tmpfs", MountFlags::NOSUID, c"mode=755,size=100%")
         .map_err(|e| HostError::file("mount", &root, e))?;
     for directory in order.directories.iter().map(PathBuf::as_path).chain([Path::new("/proc")]) {
-        host.create_directories(&below(&root, directory), 0o700)?;
+        host.create_directories(&below(&root, directory), DIRECTORY_MODE)?;
     }
     for (path, content) in &order.files {
         write(host, &below(&root, path), Secret::new(STANDARD.decode(content).unwrap_or_default()).expose())?;
+    }
+    for wanted in &order.ownerships {
+        ownership::apply(host, &below(&root, &wanted.path), wanted)?;
     }
     let own = OF_HOST.map(|path| (path.into(), path.into()));
     let programs = (Path::new(OWN).join(PROGRAMS), order.directory.join(PROGRAMS));
@@ -45,7 +49,7 @@ pub(super) fn below(root: &Path, path: &Path) -> PathBuf {
 }
 
 fn write(host: &dyn Host, path: &Path, content: &[u8]) -> Result<(), HostError> {
-    host.create_directories(path.parent().unwrap_or(path), 0o700)?;
+    host.create_directories(path.parent().unwrap_or(path), DIRECTORY_MODE)?;
     host.write_file(&FileSpec::new(path, 0o600, content))
 }
 
@@ -53,7 +57,7 @@ fn show(host: &dyn Host, outside: &Path, inside: &Path) -> Result<(), HostError>
     let Some(outside) = host.canonical(outside)? else { return Ok(()) };
     match (host.info(inside)?, host.info(&outside)?.map(|info| info.kind)) {
         (Some(_), _) => {}
-        (None, Some(FileKind::Directory)) => host.create_directories(inside, 0o700)?,
+        (None, Some(FileKind::Directory)) => host.create_directories(inside, DIRECTORY_MODE)?,
         (None, _) => write(host, inside, &[])?,
     }
     let shown = mount_bind(&outside, inside)

@@ -15,13 +15,15 @@ use host::action::Action;
 use host::{Host, HostError, Secret};
 use kubeadm::Context;
 use kubeadm::observed::evidence::telling;
+use kubeadm::observed::pod_user::PodUser;
 use pki::BackupKey;
+use rustix::thread::{Gid, Uid, set_thread_gid, set_thread_groups, set_thread_uid};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::order::{MEMBER, OWN, Order, Process};
+use super::order::{DATA, MEMBER, OWN, Order, Process};
 use super::programs::{ETCDUTL, PROGRAMS};
-use super::{Census, Verdict, census, enclosure, memory};
+use super::{Census, Verdict, census, enclosure, memory, ownership};
 use crate::etcd::snapshot::encrypted::write_plain;
 
 const SNAPSHOT: &str = "/sandbox/snapshot.db";
@@ -71,6 +73,9 @@ async fn run(host: &dyn Host, order: &Order) -> Result<Census, Verdict> {
     host::local::change_root(&root)?;
     if order.snapshot.is_some() {
         restore(host).await?;
+    }
+    if let Some(owner) = &order.data_owner {
+        ownership::give_tree(host, Path::new(DATA), owner)?;
     }
     let mut etcd = Running::start(Component::Etcd.name(), &order.etcd)?;
     let mut api_server = Running::start(Component::KubeApiServer.name(), &order.api_server)?;
@@ -155,7 +160,11 @@ impl Running {
         let log = File::create(log(name)).map_err(failed)?;
         let mut command = Command::new(Path::new(OWN).join(PROGRAMS).join(name));
         command.args(&process.arguments).env_clear().envs(process.environment.iter().cloned());
-        let child = command.stdin(Stdio::null()).stdout(log.try_clone().map_err(failed)?).stderr(log).spawn();
+        command.stdin(Stdio::null()).stdout(log.try_clone().map_err(failed)?).stderr(log);
+        let child = match &process.user {
+            Some(user) => spawn_as(user, &mut command),
+            None => command.spawn(),
+        };
         Ok(Self { name, child: child.map_err(failed)? })
     }
 
@@ -195,6 +204,17 @@ impl Running {
             }
         }
     }
+}
+
+/// A child inherits the IDs of the thread that starts it. `Command` itself cannot set supplemental groups.
+fn spawn_as(user: &PodUser, command: &mut Command) -> io::Result<Child> {
+    let spawn = || {
+        set_thread_groups(&Vec::from_iter(user.supplemental_groups.iter().copied().map(Gid::from_raw)))?;
+        set_thread_gid(Gid::from_raw(user.group))?;
+        set_thread_uid(Uid::from_raw(user.user))?;
+        command.spawn()
+    };
+    std::thread::scope(|scope| scope.spawn(spawn).join()).unwrap_or_else(|_| Err(io::ErrorKind::Other.into()))
 }
 
 fn log(name: &str) -> PathBuf {

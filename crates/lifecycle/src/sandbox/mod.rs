@@ -12,6 +12,7 @@ mod enclosure;
 mod inside;
 mod memory;
 mod order;
+mod ownership;
 mod programs;
 
 use std::io::Write;
@@ -21,7 +22,7 @@ use std::time::Duration;
 
 use cluster::etcd::snapshot::archive::SavedFile;
 use host::service::ServiceManager;
-use host::{Diagnostic, Explain, HostError, KeepTop, Lock, Secret};
+use host::{Diagnostic, Explain, HostError, KeepTop, Lock, Observe, Secret};
 use kubeadm::Context;
 use kubeadm::observed::manifest::Manifest;
 use serde::{Deserialize, Serialize};
@@ -105,6 +106,9 @@ pub(crate) struct Trial<'a> {
     pub etcd_image: &'a str,
     /// By their paths on the node.
     pub files: &'a [SavedFile],
+    /// The host that has these files after a restore. With it, the files keep their modes and owners, the components run as the
+    /// users of their manifests, and etcd uses its certificates. Without it, all belongs to root.
+    pub restored: Option<&'a dyn Observe>,
     /// Without data, etcd is empty.
     pub data: Option<Data<'a>>,
 }

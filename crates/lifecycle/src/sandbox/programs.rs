@@ -46,7 +46,7 @@ pub(super) async fn provide(
     let member = EtcdMemberHost::observe_any(host)?;
     space::require(host, directory, ROOM, Some(member.as_ref().map_or(directory, |it| &it.directory)))
         .map_err(Verdict::not_run)?;
-    host.create_directories(&directory.join(PROGRAMS), 0o700)?;
+    host.create_directories(&directory.join(PROGRAMS), 0o755)?;
     let socket = KubeletSettings::observe(host).cri_socket(host);
     let runtime = Runtime::connect(&socket, Limits::default()).await.map_err(Verdict::not_run)?;
     let images = Images { context, runtime, socket, directory };
@@ -183,7 +183,7 @@ fn find(host: &dyn Observe, root: &Path, name: &str) -> Option<PathBuf> {
 }
 
 fn copy(host: &dyn Host, from: &Path, to: &Path) -> Result<(), HostError> {
-    let (mut file, mut offset) = (host.begin_file(to, 0o700)?, 0);
+    let (mut file, mut offset) = (host.begin_file(to, 0o755)?, 0);
     loop {
         let part = host.read_part(from, offset, PART)?;
         if part.len() < PART {

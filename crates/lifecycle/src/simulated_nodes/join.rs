@@ -8,11 +8,11 @@ use host::Secret;
 use kubeadm::actions::kubelet::kubelet_pair;
 use kubeadm::config::settings::Runtimes;
 use kubeadm::join::{ClusterSource, JoinRequest};
+use kubeadm::plan::blank::Blank;
 use kubeadm::plan::overlay::Overlay;
 use kubeadm::{Context, Event, Reporter};
 
 use super::SimulationError;
-use super::blank::Blank;
 use super::invitation::Invitation;
 
 /// The phases that look at a real machine: its checks, and the wait for its kubelet.

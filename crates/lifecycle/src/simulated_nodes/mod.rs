@@ -6,7 +6,6 @@
 // Only `dev` starts simulations, and the program for Windows lacks that command.
 #![cfg(unix)]
 
-mod blank;
 mod error;
 mod invitation;
 mod join;

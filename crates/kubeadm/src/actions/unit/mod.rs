@@ -5,6 +5,7 @@ mod program;
 mod proof;
 mod renew;
 mod resuming;
+pub(crate) mod saved;
 pub mod timer;
 mod variables;
 

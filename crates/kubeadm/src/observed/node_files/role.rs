@@ -64,7 +64,7 @@ pub enum FileRole {
 pub enum FileOwner {
     /// The control plane needs the file on any host, so a restore brings it there.
     Cluster,
-    /// The file describes this node, so only a repair of this node brings it back.
+    /// The file describes this node. A repair brings it back, and a restore only if its role is [`FileRole::Other`].
     Node,
     /// Each machine gets the file by itself: from a package, `node prepare` or the kubelet.
     Machine,

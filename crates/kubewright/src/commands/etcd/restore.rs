@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use host::ShellWord;
 use lifecycle::backup::{self, Irreversible};
 use lifecycle::closing_check::{ClosingCheck, Completion};
 use lifecycle::etcd::recover::{RecoverRequest, recover};
@@ -194,10 +195,18 @@ fn text(restored: &Restored) -> String {
                          if its data is lost too, restore it on its own hosts."
                     .into(),
             };
+            let workers = next.moved_endpoint.as_deref().map(|endpoint| {
+                format!(
+                    "The endpoint was the lost node's address, and follows it. Then run on each surviving worker node:\n  \
+                     kubewright endpoint set {}\n",
+                    ShellWord::new(endpoint)
+                )
+            });
             format!(
                 "\n{restored}\n{former}{missing}\nTo start the control plane:\n  {}\n\
-                 Then remove nodes that no longer exist: kubectl delete node NAME\n",
-                next.command()
+                 Then remove nodes that no longer exist: kubectl delete node NAME\n{}",
+                next.command(),
+                workers.unwrap_or_default()
             )
         }
     }

@@ -19,14 +19,18 @@ const DOCUMENT_SEPARATOR: &str = "\n---\n";
 pub(crate) struct BackupContents<'a> {
     context: Context<'a>,
     pub database: Contents,
+    /// The files of the cluster.
     pub files: Vec<Kept>,
+    /// The files of the node that has made the backup.
+    pub node_files: Vec<Kept>,
 }
 
 impl<'a> BackupContents<'a> {
     /// Fails if the database is not that of a cluster.
     pub fn new(context: Context<'a>, database: Contents, files: Vec<Kept>) -> Result<Self, RestoreError> {
         if database.has_cluster() {
-            Ok(Self { context, database, files })
+            let (node_files, files) = files.into_iter().partition(Kept::is_node_file);
+            Ok(Self { context, database, files, node_files })
         } else {
             Err(RestoreError::NoCluster)
         }
@@ -40,7 +44,7 @@ impl<'a> BackupContents<'a> {
     ) -> Result<(Self, Source<'a>), RestoreError> {
         let source = Source::open::<RestoreError>(context.host, file, || Ok(Some(key.clone())))?;
         let database = snapshot::verify(&source).await?.contents;
-        let files = sealed::open(context.host, &sealed::keys_of(context.host, file), key)?;
+        let files = sealed::open_with_node_files(context.host, &sealed::keys_of(context.host, file), key)?;
         Ok((Self::new(context, database, files)?, source))
     }
 

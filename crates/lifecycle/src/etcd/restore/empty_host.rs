@@ -5,25 +5,31 @@
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use cluster::api::internal::{ClusterConfiguration, Etcd};
+use cluster::api::address_moves::AddressMoves;
+use cluster::api::endpoint::control_plane_url;
+use cluster::api::internal::{ApiEndpoint, ClusterConfiguration, Etcd, InitConfiguration};
 use cluster::api::{StoredConfiguration, render_cluster_configuration};
 use cluster::artifacts::certificates::CERTIFICATES;
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::snapshot::{self, Protections, Source};
-use host::Secret;
+use host::{HostError, Observe, Secret};
 use kubeadm::Context;
-use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::actions::etcd::member_host::{EtcdMemberHost, Runner};
+use kubeadm::actions::kubelet::fields::with_fields;
 use kubeadm::config::load;
+use kubeadm::observed::{api_servers, restored};
 use pki::{Certificate, PrivateKey};
 
 use super::mounts::{MountSource, Mounts};
+use super::node_files::NodeFiles;
 use super::{BackupContents, RestoreError, belongs, fresh_keys};
 use crate::encryption::restore::check_saved;
 use crate::etcd::snapshot::Kept;
 
 /// What a restore puts on an empty host.
 pub(crate) struct EmptyHostPlan<'a> {
-    pub cluster: ClusterConfiguration,
+    /// The configuration of the cluster, with the name and the address of the new node.
+    pub config: InitConfiguration,
     /// The ClusterConfiguration as the cluster has stored it.
     pub stored_cluster: String,
     /// The file for `init --config`.
@@ -32,7 +38,11 @@ pub(crate) struct EmptyHostPlan<'a> {
     pub member: Option<EtcdMemberHost>,
     /// The data directory that the configuration names. The saved manifest may name another.
     pub configured_data: Option<PathBuf>,
+    /// The new endpoint, if it has to follow the node to another address.
+    pub moved_endpoint: Option<String>,
+    /// The files of the cluster, which replace those of the host.
     pub files: Vec<&'a Kept>,
+    pub(super) node_files: NodeFiles,
     pub mounts: Mounts,
     /// How the values of the database are encrypted.
     pub protections: Protections,
@@ -55,12 +65,13 @@ impl<'a> EmptyHostPlan<'a> {
         let mut member = EtcdMemberHost::planned(context.host, &config);
         let configured_data = member.as_ref().map(|member| member.directory.clone());
         if let Some(member) = &mut member {
-            belongs::readable(backup.database.storage_version.as_deref(), &member.image())?;
-            if let Some(directory) = backup.manifest(Component::Etcd).and_then(|etcd| etcd.file("data-dir")) {
-                member.directory = directory;
+            if let Some(etcd) = backup.manifest(Component::Etcd) {
+                member.directory = etcd.file("data-dir").unwrap_or_else(|| member.directory.clone());
+                member.runner = Runner::Pod(etcd.image().map_or_else(|| member.image(), String::from));
             }
+            belongs::readable(backup.database.storage_version.as_deref(), &member.image())?;
         }
-        let (cluster, api_server) = (config.cluster, backup.manifest(Component::KubeApiServer));
+        let (cluster, api_server) = (&config.cluster, backup.manifest(Component::KubeApiServer));
         let authority = api_server.as_ref().and_then(|it| it.file("client-ca-file"));
         check_authority(
             backup,
@@ -74,16 +85,29 @@ impl<'a> EmptyHostPlan<'a> {
         }
         let protections = checked?;
         if api_server.is_none()
-            && let Some(named) = fresh_keys::named_in(&cluster, &backup.files, &protections)
+            && let Some(named) = fresh_keys::named_in(cluster, &backup.files, &protections)
         {
             let rendered = render_cluster_configuration(&named);
             configuration = configuration.replacen(stored.cluster.trim_end(), rendered.trim_end(), 1);
         }
-        let mounts = Mounts::of(&cluster, backup);
+        let former = api_server.and_then(|it| api_servers::server(it.pod())).unwrap_or_default();
+        let moves =
+            AddressMoves::between(&former.advertise_address, &config.local_api_endpoint.advertise_address);
+        let moved_endpoint = moved_endpoint(context.host, &config, &former, &moves)?;
+        if let Some(endpoint) =
+            moved_endpoint.as_deref().filter(|_| !cluster.control_plane_endpoint.is_empty())
+            && let Ok(Some(moved)) =
+                with_fields(&stored.cluster, &[("controlPlaneEndpoint", endpoint.into())])
+        {
+            configuration = configuration.replacen(stored.cluster.trim_end(), moved.trim_end(), 1);
+        }
+        let mounts = Mounts::of(cluster, backup);
         Ok(Self {
-            files: backup.files.iter().filter(|file| !is_recreated(&file.path, &cluster)).collect(),
+            files: backup.files.iter().filter(|file| signer_of(&file.path, cluster).is_none()).collect(),
+            node_files: choose_node_files(context, backup, cluster, &moves),
+            moved_endpoint,
             stored_cluster: stored.cluster,
-            cluster,
+            config,
             configuration,
             member,
             configured_data,
@@ -150,23 +174,63 @@ fn check_authority(backup: &BackupContents<'_>, path: &Path) -> Result<(), Resto
     }
 }
 
-/// Whether the file is a component's certificate or key. These name the lost machine, so `init` recreates them.
-fn is_recreated(path: &Path, cluster: &ClusterConfiguration) -> bool {
-    let is_etcd_client = match &cluster.etcd {
-        Etcd::External(it) => [&it.cert_file, &it.key_file].map(Path::new).contains(&path),
-        Etcd::Local(_) => false,
+/// The base name of the CA that signs a component's certificate or key. These name the lost machine, so `init` recreates them.
+fn signer_of(path: &Path, cluster: &ClusterConfiguration) -> Option<&'static str> {
+    if let Etcd::External(it) = &cluster.etcd
+        && [&it.cert_file, &it.key_file].map(Path::new).contains(&path)
+    {
+        return None;
+    }
+    let name = path.strip_prefix(&cluster.certificates_dir).ok()?;
+    let has_name = |base: &str| ["crt", "key"].iter().any(|end| name == Path::new(base).with_extension(end));
+    let signer = CERTIFICATES.iter().find(|spec| has_name(spec.base_name))?.authority?;
+    Some(CERTIFICATES.iter().find(|spec| spec.name == signer)?.base_name)
+}
+
+/// The node's own files, with what `init` needs of the certificates that it would recreate.
+fn choose_node_files(
+    context: Context<'_>,
+    backup: &BackupContents<'_>,
+    cluster: &ClusterConfiguration,
+    moves: &AddressMoves,
+) -> NodeFiles {
+    let (mut chosen, directory) =
+        (NodeFiles::choose(context.host, backup, moves), Path::new(&cluster.certificates_dir));
+    for file in &backup.files {
+        let Some(signer) = signer_of(&file.path, cluster) else { continue };
+        // An external CA cannot sign here, and at the former address it need not.
+        if moves.is_empty() && backup.file(&directory.join(signer).with_extension("key")).is_none() {
+            chosen.add(file.path.clone(), file);
+        }
+        if file.path == directory.join("apiserver.crt") {
+            chosen.add(restored::api_server_certificate(context), file);
+        }
+    }
+    chosen
+}
+
+/// The endpoint at the new address, if the former one was the lost node's own address, and this host lacks that address.
+fn moved_endpoint(
+    host: &dyn Observe,
+    config: &InitConfiguration,
+    former: &ApiEndpoint,
+    moves: &AddressMoves,
+) -> Result<Option<String>, HostError> {
+    let Ok((url, _)) = control_plane_url(&config.cluster.control_plane_endpoint, former) else {
+        return Ok(None);
     };
-    let Ok(name) = path.strip_prefix(&cluster.certificates_dir) else { return false };
-    let mut single = CERTIFICATES.iter().filter(|spec| spec.authority.is_some());
-    !is_etcd_client
-        && single.any(|spec| {
-            ["crt", "key"].iter().any(|end| name == Path::new(spec.base_name).with_extension(end))
-        })
+    let endpoint = url.trim_start_matches("https://");
+    if !moves.concerns(endpoint) {
+        return Ok(None);
+    }
+    let own = load::own_addresses(&host.network()?);
+    Ok(moves.pairs().all(|(from, _)| !own.contains(&from)).then(|| moves.apply(endpoint)))
 }
 
 #[cfg(test)]
 mod tests {
     use kubeadm::testbed::configuration::init;
+    use kubeadm::testbed::fake_host::FakeHost;
 
     use super::*;
 
@@ -177,7 +241,7 @@ mod tests {
     fn only_certificates_of_single_components_are_made_anew() {
         let cluster = init(CLUSTER).cluster;
         let check = |path: &str, expected: bool| {
-            assert_eq!(is_recreated(Path::new(path), &cluster), expected, "{path}")
+            assert_eq!(signer_of(Path::new(path), &cluster).is_some(), expected, "{path}")
         };
         check("/etc/kubernetes/pki/apiserver.key", true);
         check("/etc/kubernetes/pki/etcd/server.crt", true);
@@ -186,5 +250,19 @@ mod tests {
         check("/etc/kubernetes/pki/sa.pub", false);
         check("/etc/kubernetes/pki/encryption.yaml", false);
         check("/srv/apiserver.key", false);
+    }
+
+    #[test]
+    fn an_endpoint_follows_only_if_it_was_the_lost_nodes_address() {
+        let former = ApiEndpoint { advertise_address: "10.7.7.1".into(), bind_port: 8443 };
+        let moved = |endpoint: &str, address: &str| {
+            let mut config = init(CLUSTER);
+            config.cluster.control_plane_endpoint = endpoint.into();
+            let moves = AddressMoves::between(&former.advertise_address, address);
+            moved_endpoint(&FakeHost::ready(), &config, &former, &moves).unwrap()
+        };
+        assert_eq!(moved("10.7.7.1:6443", "10.7.7.2").as_deref(), Some("10.7.7.2:6443"));
+        assert_eq!(moved("", "10.7.7.2").as_deref(), Some("10.7.7.2:8443"));
+        assert_eq!([moved("api:6443", "10.7.7.2"), moved("10.7.7.1:6443", "10.7.7.1")], [None, None]);
     }
 }

@@ -18,7 +18,7 @@ use super::SealError;
 
 /// The size limit for a saved volume. Configuration takes a few kilobytes, so a larger volume holds something else.
 const VOLUME_LIMIT: u64 = 4 << 20;
-/// The directory below which a backup has the files of its node that only a repair of that node uses.
+/// The directory below which a backup has the files of its node, as opposed to those of the cluster.
 const NODE_FILES: &str = "/var/lib/kubewright/node-files";
 
 /// The file of a backup that lists the links to directories in `/etc/kubernetes`, as JSON.
@@ -67,7 +67,7 @@ impl Kept {
         Self { path, mode: 0o600, content: STANDARD.encode(content) }
     }
 
-    /// Whether only a repair of the node uses the file. A restore on another host leaves it out.
+    /// Whether the file belongs to the node. A repair uses all of these, and a restore on an empty host some.
     pub fn is_node_file(&self) -> bool {
         self.path.starts_with(NODE_FILES)
     }

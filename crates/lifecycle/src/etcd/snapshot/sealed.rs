@@ -13,6 +13,7 @@ use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError, Observe, Secret};
 use kubeadm::Context;
 use kubeadm::config::stored_config::StoredMaps;
+use kubeadm::init::SavedHost;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::restored;
 use kubeadm::situation::{SERVER_TIMEOUT, responding_server};
@@ -118,7 +119,9 @@ pub(crate) async fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<Path
     let (mut kept, left) = collect(host, &manifests.collect::<Result<Vec<_>, _>>()?)?;
     kept.extend(kept::node_files(host, &kept)?);
     kept::drop_personal_copies(host, &mut kept)?;
-    // The manifests must not come back in their own place: they name this machine. `init` takes the manual edits from them.
+    let saved_host = SavedHost::observe(host, &Vec::from_iter(kept.iter().map(Kept::path_on_node)))?;
+    kept.push(Kept::generated(restored::saved_host(context), &saved_host.render()));
+    // The manifests must not come back in their own place: they name this machine. `init` gives them another name and address.
     for component in Component::ALL.into_iter().filter(|it| host.exists(it.manifest().as_ref())) {
         for mut manifest in Kept::all(host, component.manifest().as_ref())? {
             manifest.path = restored::manifest(context, component);
@@ -166,7 +169,7 @@ pub(crate) fn collect(
     Ok((kept, left))
 }
 
-/// Decrypts and returns the saved files that a restore uses.
+/// Decrypts and returns the saved files of the cluster.
 pub(crate) fn open(host: &dyn Observe, path: &Path, key: &BackupKey) -> Result<Vec<Kept>, SealError> {
     Ok(open_with_node_files(host, path, key)?.into_iter().filter(|file| !file.is_node_file()).collect())
 }
@@ -250,6 +253,7 @@ mod tests {
             kept.pop(),
             Some(("/var/lib/kubewright/restored-manifests/kube-apiserver.yaml".into(), API_SERVER.into()))
         );
+        assert_eq!(kept.pop().unwrap().0, "/var/lib/kubewright/restored-manifests/host.json");
         assert_eq!(kept, KEPT.map(|path| (path.to_owned(), path.as_bytes().to_vec())));
         assert_eq!(left, [] as [PathBuf; 0]);
     }

@@ -1,4 +1,4 @@
-//! A machine without files or programs. Under an overlay it is the host of a simulated node.
+//! A machine without files or programs. Under an overlay it is the host of a simulated node, or of a drill.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};
@@ -14,7 +14,7 @@ use host::{FileInfo, HostError, ListenError, Observe};
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 
 /// A machine that has nothing but this host name.
-pub(super) struct Blank<'a>(pub &'a str);
+pub struct Blank<'a>(pub &'a str);
 
 impl Observe for Blank<'_> {
     fn read(&self, _: &Path) -> Result<Option<Vec<u8>>, HostError> {

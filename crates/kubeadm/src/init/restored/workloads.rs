@@ -13,7 +13,6 @@ use cluster::kube::{Deadline, Poll};
 use host::Host;
 use host::service::ServiceAction;
 
-use super::Init;
 use crate::actions::act::Executor;
 use crate::actions::certificates::kubeconfig;
 use crate::actions::cluster::workload_hold;
@@ -22,6 +21,7 @@ use crate::actions::etcd::alarm;
 use crate::actions::kubelet::change::KubeletChange;
 use crate::change::{Change, Run};
 use crate::control_plane::artifacts::Artifacts;
+use crate::init::Init;
 use crate::network;
 use crate::observed::restored::{self, Workloads};
 use crate::observed::workload_hold::WorkloadHold;
@@ -35,7 +35,7 @@ const NOWHERE: &str = "https://127.0.0.1:1";
 
 impl Init<'_> {
     /// Carries out the plan, and what a restore has ordered for its workloads.
-    pub(super) async fn carry_out_whole(
+    pub(in crate::init) async fn carry_out_whole(
         &self,
         run: &Run<'_>,
         executor: &mut Executor<'_>,

@@ -1,0 +1,105 @@
+//! Chooses the files that a backup has of its node, and that an empty host gets beside those of the cluster.
+//!
+//! The host keeps a file that it has already. The kubelet's files stay behind, because they describe the lost machine.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use cluster::api::address_moves::AddressMoves;
+use cluster::artifacts::layout::{KUBERNETES_DIR, MANIFESTS_DIR};
+use cluster::artifacts::static_pod::Component;
+use cluster::etcd::snapshot::archive::SavedFile;
+use host::files::FileSpec;
+use host::{Host, HostError, Observe, Secret};
+use kubeadm::observed::manifest::Manifest;
+use kubeadm::observed::node_files::{FileRole, NodeLayout, file_arguments};
+
+use super::BackupContents;
+use crate::etcd::snapshot::{Kept, NODE_LINKS};
+
+/// The files of a node that come back.
+#[derive(Default)]
+pub(super) struct NodeFiles {
+    /// What arguments of the control plane name outside its saved volumes.
+    read_by_components: Vec<SavedFile>,
+    /// The administrator's own static Pods and other files in `/etc/kubernetes`.
+    of_administrator: Vec<SavedFile>,
+    /// The links in `/etc/kubernetes`, each with its target.
+    links: BTreeMap<PathBuf, PathBuf>,
+}
+
+impl NodeFiles {
+    pub fn choose(host: &dyn Observe, backup: &BackupContents<'_>, moves: &AddressMoves) -> Self {
+        let manifests: Vec<Manifest> =
+            Component::ALL.into_iter().filter_map(|it| backup.manifest(it)).collect();
+        let is_read = |path: &Path| {
+            let names =
+                |it: &Manifest| file_arguments(it).any(|(_, file)| it.on_host(file).as_deref() == Some(path));
+            manifests.iter().any(names)
+        };
+        let (layout, mut chosen) = (NodeLayout::observe(host), Self::default());
+        for kept in &backup.node_files {
+            let file = SavedFile { path: kept.path_on_node(), ..kept.saved() };
+            if kept.path == Path::new(NODE_LINKS) {
+                chosen.links = serde_json::from_slice(file.content.expose()).unwrap_or_default();
+            } else if layout.role_of(&file.path) != FileRole::Other {
+                continue;
+            } else if is_read(&file.path) {
+                chosen.read_by_components.push(file);
+            } else if file.path.starts_with(MANIFESTS_DIR) {
+                chosen.of_administrator.extend(moved_static_pod(file, moves));
+            } else if file.path.starts_with(KUBERNETES_DIR) {
+                chosen.of_administrator.push(file);
+            }
+        }
+        chosen
+    }
+
+    /// Adds a file that the control plane reads.
+    pub fn add(&mut self, path: PathBuf, kept: &Kept) {
+        self.read_by_components.push(SavedFile { path, ..kept.saved() });
+    }
+
+    /// Writes what the host lacks. In a practice run, a static Pod such as kube-vip or a cloud's credentials could act on the original.
+    pub fn install(&self, host: &dyn Host, is_practice: bool) -> Result<(), HostError> {
+        let own = self.of_administrator.iter().filter(|_| !is_practice);
+        for SavedFile { path, mode, content } in self.read_by_components.iter().chain(own) {
+            if host.info(path)?.is_none() {
+                host.create_directories(path.parent().unwrap_or(path), 0o755)?;
+                host.write_file(&FileSpec::new(path, *mode, content.expose()))?;
+            }
+        }
+        for (link, target) in &self.links {
+            if host.info(link)?.is_none() && host.info(&Path::new(KUBERNETES_DIR).join(target))?.is_some() {
+                host.replace_link(link, target)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns `None` for a second manifest of a component, which would compete with the restored one.
+fn moved_static_pod(file: SavedFile, moves: &AddressMoves) -> Option<SavedFile> {
+    let text = Secret::new(moves.apply(std::str::from_utf8(file.content.expose()).ok()?));
+    let pod = yaml::parse(text.expose()).ok()?.root.to_json();
+    let is_component = Component::ALL.iter().any(|it| pod["metadata"]["name"] == it.name());
+    (!is_component).then(|| SavedFile { content: Secret::new(text.expose().clone().into_bytes()), ..file })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_static_pod_follows_its_node_unless_it_repeats_a_component() {
+        let moved = |text: &str| {
+            let file = SavedFile { path: "/a.yaml".into(), mode: 0o600, content: Secret::new(text.into()) };
+            moved_static_pod(file, &AddressMoves::between("10.0.0.1", "10.0.0.2"))
+                .map(|it| it.content.expose().clone())
+        };
+        let pod =
+            |address: &str| format!("{{metadata: {{name: balancer}}, spec: {{args: ['{address}:6443']}}}}");
+        assert_eq!(moved(&pod("10.0.0.1")), Some(pod("10.0.0.2").into_bytes()));
+        assert_eq!(moved("metadata: {name: etcd}"), None);
+    }
+}
