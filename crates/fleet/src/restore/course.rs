@@ -4,9 +4,9 @@ use host::{Code, ShellWord};
 use jiff::SignedDuration;
 use lifecycle::backup::Inventory;
 use lifecycle::etcd::restore::guard::{Kinship, PresentData, RestoreObjection, RestoreScope};
-use lifecycle::etcd::restore_notes::RestoreRecord;
+use lifecycle::etcd::restore_notes::{EndpointMove, RestoreRecord};
 
-use super::{BackupWish, Choice, Interrupted, Remains, RestoreWish, identity, refused};
+use super::{BackupWish, Choice, Interrupted, Remains, RestoreWish, endpoint, identity, refused};
 use crate::FleetError;
 use crate::file::{ClusterFile, Role};
 use crate::plan::{Action, Step, only_own_nodes};
@@ -59,11 +59,30 @@ pub struct Course {
     pub displaced: Vec<String>,
     /// The target of backups that stays with the original cluster. With `None`, the restored cluster takes it over.
     pub twin_of: Option<String>,
+    /// Set if the cluster comes back on an empty host, with another endpoint than the backup has.
+    pub moved_endpoint: Option<EndpointMove>,
     /// The record of the interrupted run that this one resumes.
     pub resumed: Option<RestoreRecord>,
 }
 
 impl Course {
+    /// Fails if the hosts have changed so that the decision would now be another.
+    pub(super) fn require_current(
+        &self,
+        file: &ClusterFile,
+        seen: Observation<'_>,
+        wish: &RestoreWish,
+    ) -> Result<(), FleetError> {
+        let current = decide(file, seen, wish)?;
+        let has_new_offer = current.offer.is_some() && self.offer.is_none();
+        if has_new_offer || (Self { offer: self.offer.clone(), ..current }) != *self {
+            return Err(FleetError::Stale {
+                hosts: seen.remains.members.iter().map(|(host, _)| host.clone()).collect(),
+            });
+        }
+        Ok(())
+    }
+
     /// The host of the member that the others join.
     pub(super) fn first<'a>(&'a self, remains: &'a Remains) -> Option<&'a str> {
         match &self.data {
@@ -191,7 +210,12 @@ pub fn decide(file: &ClusterFile, seen: Observation<'_>, wish: &RestoreWish) -> 
             "give the file that version and its bundle; upgrade after the restore",
         ));
     }
+    let moved_endpoint = match seen.backup.filter(|_| control_plane.is_none()) {
+        Some(backup) => endpoint::decide(file, remains, backup)?,
+        None => interrupted.and_then(|run| run.record.moved_endpoint.clone()),
+    };
     Ok(Course {
+        moved_endpoint,
         control_plane: control_plane.map(String::from),
         data,
         offer,

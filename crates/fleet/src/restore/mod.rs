@@ -1,8 +1,8 @@
 //! `cluster restore`: gives a cluster its data and one control-plane node back, whatever is left of its hosts. The rest is the
 //! work of an ordinary `cluster apply`.
 //!
-//! This file observes. `source`, `identity` and `course` decide, without side effects. `preparation` and `run` execute, and `clean_up`
-//! ends the run.
+//! This page has the order of work. `hosts` observes. `source`, `identity`, `endpoint` and `course` decide, without side effects.
+//! `preparation` and `run` execute, and `clean_up` ends the run.
 //!
 //! - Nothing is stopped or reset before every member's room is checked, and the backup is uploaded and verified. The preparation
 //!   stores no record, so a run that is killed in it leaves at most its upload, which the next run reuses or removes.
@@ -18,190 +18,250 @@
 
 mod clean_up;
 mod course;
+mod endpoint;
+mod hosts;
 mod identity;
 mod leftovers;
+mod operator;
 mod preparation;
 mod remains;
 mod run;
 mod source;
 #[cfg(test)]
 mod tests;
+mod wish;
 mod workload_hold;
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
 
 use host::Code;
-use host::parallel::in_parallel;
-use jiff::Timestamp;
-use lifecycle::agent::reach::{Port, Protocol, Reach, Target};
-use lifecycle::agent::requests::ProbeTargets;
-use lifecycle::backup::Inventory;
-use lifecycle::backup::requests::ListWaitingBackups;
-use lifecycle::etcd::requests::ObserveSurvivor;
-use lifecycle::etcd::survivor::Survivor;
+use kubeadm::Event;
+use kubeadm::observed::workload_hold::WorkloadHold;
+use lifecycle::etcd::restore_notes::RestoreRecord;
 
-use crate::FleetError;
-use crate::connection::Connection;
-use crate::file::Role;
-use crate::hosts::{Fleet, PARALLEL_QUERIES, all};
-use crate::plan::{Action, FleetState, Plan, Step, plan};
-pub use course::{Course, Data, Observation, decide, decide_abort};
-pub use identity::check_practice;
+pub use course::{Course, Data};
 pub use leftovers::Leftovers;
+pub use operator::{Proposal, RestoreOperator};
 pub use remains::{Interrupted, Remains};
-pub use run::{RestoreOrder, RestoreSource};
-pub use source::{check_waiting, needs_backup, own_folder};
+pub use run::RestoreSource;
+pub use source::{check_waiting, own_folder};
+pub use wish::{BackupWish, Choice, RestoreWish};
 
-/// What the user has said about data that is newer than the backup.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Choice {
-    /// Nothing yet.
-    #[default]
-    Open,
-    /// The cluster goes on from it.
-    Recover,
-    /// It is discarded, even if a majority of members works.
-    Force,
+use self::course::{Observation, decide, decide_abort};
+use self::hosts::Restore;
+use self::run::RestoreOrder;
+use self::source::needs_backup;
+use crate::FleetError;
+use crate::bundles::{download_missing, verify_named};
+use crate::converge::{Confirmation, Convergence, Notice, Purpose, Scope};
+use crate::file::{ClusterFile, Role};
+use crate::function_check::{ClusterFunction, FormerFunction};
+use crate::hosts::Fleet;
+use crate::identity::FileIdentity;
+use crate::plan::{Action, Plan, Step};
+
+const REPEAT: &str = "then run the same command again";
+
+/// The work of restoring the cluster of one file.
+pub struct ClusterRestore<'a, O> {
+    /// The `cluster apply` that follows, with the operator.
+    pub convergence: Convergence<'a, O>,
+    /// The hosts that are declared gone. The file no longer has them.
+    pub gone: &'a [String],
 }
 
-/// What the user has said about the target of backups.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum BackupWish {
-    /// Nothing: the cluster takes it over if the hosts are the original's.
-    #[default]
-    Open,
-    /// The original is gone for good.
-    TakeOver,
-    /// The original lives, and keeps it.
-    Practice,
+/// A cluster that has its data and a working control-plane node again.
+pub struct RestoredData {
+    /// What was decided.
+    pub course: Course,
+    /// The record of the run.
+    pub record: RestoreRecord,
+    /// What the user must learn.
+    pub left: Leftovers,
+    /// The hosts that have survived.
+    remains: Remains,
 }
 
-/// What the command line asks for.
-#[derive(Clone, Debug, Default)]
-pub struct RestoreWish {
-    /// What happens to newer data.
-    pub choice: Choice,
-    /// What happens to the target.
-    pub backups: BackupWish,
-    /// The value of `--copy`.
-    pub copy: Option<String>,
-    /// The SHA-256 of the file that `--copy` names, if it names one.
-    pub copy_digest: Option<String>,
-    /// The path of the cluster file.
-    pub path: PathBuf,
-    /// The command without `--copy`, `abort` and `--yes`, for advice.
-    pub command: String,
-    /// Whether hosts are declared gone.
-    pub has_gone_hosts: bool,
-    /// When the command was given.
-    pub now: Timestamp,
+/// A restore that has ended.
+pub struct RestoreOutcome<O: RestoreOperator> {
+    /// How the data has come back.
+    pub data: RestoredData,
+    /// The report of applying the file.
+    pub applied: O::Report,
+    /// The hosts on which backups could not be scheduled.
+    pub unscheduled: Vec<(String, FleetError)>,
+    /// What the cluster has said about a hold on its workloads.
+    pub hold: Result<Option<WorkloadHold>, FleetError>,
+    /// The result of the check of function.
+    pub function: Result<ClusterFunction, O::Error>,
+}
+
+impl<O: RestoreOperator> ClusterRestore<'_, O> {
+    /// Restores the cluster, or resumes an interrupted restore.
+    pub fn run(&self, file: &ClusterFile, wish: RestoreWish) -> Result<RestoreOutcome<O>, O::Error> {
+        let data = self.restore_data(file, wish)?;
+        // On an empty host the backup's CA has come back, and the file may still have a later one.
+        let ca_cert_hash = file.ca_cert_hash.clone().filter(|_| !data.record.is_founding);
+        self.restore_nodes(&ClusterFile { ca_cert_hash, ..file.clone() }, data).map_err(|error| {
+            O::advise(error, &format!("The data is back, and is not replaced a second time; {REPEAT}"))
+        })
+    }
+
+    /// Gives the data to etcd, and to one control-plane node. The connections and locks end with this function.
+    fn restore_data(&self, file: &ClusterFile, mut wish: RestoreWish) -> Result<RestoredData, O::Error> {
+        let Convergence { context, operator, .. } = &self.convergence;
+        let etcd_file = file.of_etcd_hosts();
+        let hosts = Restore { nodes: &self.connect(file)?, etcd: &self.connect(&etcd_file)? };
+
+        // Observe.
+        let remains = self.observe(&hosts)?;
+        remains.warnings().for_each(|warning| context.tell(Event::warning(warning)));
+        identity::check_practice(&remains, &wish)?;
+        let fetched =
+            needs_backup(file, &remains, &wish).then(|| operator.fetch(file, &remains, &wish)).transpose()?;
+        let source = fetched.as_ref().map(AsRef::as_ref);
+        let backup = source.map(|source| &source.inventory);
+        let elsewhere = backup.map_or(Ok(Vec::new()), |backup| hosts.living_elsewhere(&remains, backup))?;
+        let seen = Observation { remains: &remains, backup, elsewhere: &elsewhere };
+
+        // Decide, and ask.
+        let mut course = decide(file, seen, &wish)?;
+        if let (Some((host, revision)), Some(backup)) = (&course.offer, backup)
+            && operator.prefers_survivor(host, *revision, backup.revision)?
+        {
+            wish.choice = Choice::Recover;
+            course = decide(file, seen, &wish)?;
+        }
+        let (plan, state) = hosts.plan(&remains, &course)?;
+        let bundles = verify_named(context.host, file, &state, &plan)?;
+        let story = self.show(&hosts, &plan);
+        let (wish, gone) = (&wish, self.gone);
+        operator.confirm_restore(&Proposal {
+            file,
+            wish,
+            remains: &remains,
+            backup: fetched.as_ref(),
+            course: &course,
+            gone,
+        })?;
+        let supplies =
+            &download_missing(context.host, file, &state, &plan, bundles, |it| operator.download(it))?;
+
+        // Lock. The hosts may have changed during the prompt, and may change again during the upload.
+        let _holds = hosts.hold(&remains, &operator.holder())?;
+        let require_same_course =
+            || course.require_current(file, Observation { remains: &self.observe(&hosts)?, ..seen }, wish);
+        if !operator.is_agreed() {
+            require_same_course()?;
+        }
+
+        // Upload and verify, and only then stop and replace.
+        let (record, left) = operator.follow(&story, |on_event| {
+            let order = RestoreOrder {
+                plan: &plan,
+                remains: &remains,
+                course: &course,
+                wish,
+                source,
+                gone,
+                supplies,
+                on_event,
+            };
+            let unprepared =
+                |error: FleetError| O::advise(error.into(), &preparation::advice(&remains, wish));
+            hosts.prepare(order, require_same_course).map_err(unprepared)?;
+            let left = hosts.carry_out(order).map_err(|error| O::advise(error.into(), REPEAT))?;
+            Ok::<_, O::Error>((order.record(), left))
+        })?;
+
+        // The file of a practice run may be the original's, whose CA can be newer than the backup's.
+        let founder = plan.steps.iter().find(|step| step.action == Action::Refound).map(|step| &step.host);
+        if let Some(member) = founder.or(course.control_plane.as_ref()).filter(|_| !record.is_practice) {
+            let on_note = |note: &str| operator.notify(Notice::FileNote(note));
+            FileIdentity { context: *context, path: &wish.path, on_note: &on_note }
+                .follow(hosts.nodes, member);
+        }
+        Ok(RestoredData { remains: remains.without(&course.displaced), course, record, left })
+    }
+
+    /// Joins the empty hosts, recalls the workers, schedules the backups, ends the record, and checks all nodes.
+    fn restore_nodes(
+        &self,
+        file: &ClusterFile,
+        mut data: RestoredData,
+    ) -> Result<RestoreOutcome<O>, O::Error> {
+        let (operator, twin_of) = (&self.convergence.operator, data.course.twin_of.as_deref());
+        // No host's return may depend on the target.
+        let without_backups = ClusterFile { backup: None, ..file.clone() };
+        let applied = self.convergence.apply_confirmed(&without_backups, &Scope::Restore)?;
+
+        let etcd_file = file.of_etcd_hosts();
+        let hosts = Restore { nodes: &self.connect(file)?, etcd: &self.connect(&etcd_file)? };
+        let story = operator.begin(file);
+        data.left
+            .tasks
+            .extend(operator.follow(&story, |on_event| hosts.recall_workers(&data.remains, on_event))?);
+        let mut unscheduled = Vec::new();
+        if file.backup.is_some() && twin_of.is_none() {
+            unscheduled = operator.follow(&story, |on_event| hosts.take_over_backups(on_event));
+        }
+        hosts.end(twin_of)?;
+
+        let hold = hosts.nodes.observe_workload_hold();
+        let first = file.present(Role::ControlPlane).next().map(|host| &host.name);
+        let member = data.course.control_plane.as_ref().or(first).map_or("", String::as_str);
+        let function = operator.follow(&story, |on_event| {
+            hosts.nodes.require_function(member, &FormerFunction::default(), on_event)
+        });
+        Ok(RestoreOutcome { data, applied, unscheduled, hold, function: function.map_err(Into::into) })
+    }
+
+    /// `abort`: lets the former cluster continue. Returns the steps that this has taken.
+    pub fn abort(&self, file: &ClusterFile, wish: &RestoreWish) -> Result<Vec<Step>, O::Error> {
+        let (operator, etcd_file) = (&self.convergence.operator, file.of_etcd_hosts());
+        let hosts = Restore { nodes: &self.connect(file)?, etcd: &self.connect(&etcd_file)? };
+        let remains = self.observe(&hosts)?;
+        let plan = Plan { steps: decide_abort(&remains, wish)?, ..Plan::default() };
+        let story = self.show(&hosts, &plan);
+        if !plan.steps.is_empty() {
+            operator.confirm(Confirmation::Plan)?;
+        }
+        let _holds = hosts.hold(&remains, &operator.holder())?;
+        // Another run may have replaced the data before the hosts were locked.
+        let remains = self.observe(&hosts)?;
+        let steps = decide_abort(&remains, wish)?;
+        let given_up = operator.follow(&story, |on_event| hosts.give_up(&remains, &steps, on_event));
+        given_up.map(|()| steps).map_err(|error| O::advise(error.into(), REPEAT))
+    }
+
+    /// Connects to all hosts. One that is unreachable may still run the former cluster.
+    fn connect<'f>(&self, file: &'f ClusterFile) -> Result<Fleet<'f>, O::Error> {
+        let arrival = self.convergence.operator.connect(file, &BTreeSet::new())?;
+        let (names, errors): (Vec<&str>, Vec<FleetError>) =
+            arrival.errors.into_iter().map(|(host, error)| (host.name.as_str(), error)).unzip();
+        let advice = format!("If they are switched off or destroyed, add: --gone {}", names.join(","));
+        match FleetError::join(errors) {
+            Some(error @ FleetError::Unreachable { .. }) => Err(O::advise(error.into(), &advice)),
+            Some(error) => Err(error.into()),
+            None => Ok(arrival.fleet),
+        }
+    }
+
+    fn observe(&self, hosts: &Restore<'_>) -> Result<Remains, FleetError> {
+        let operator = &self.convergence.operator;
+        hosts.observe(|host, command| operator.notify(Notice::Waiting { host, command }))
+    }
+
+    fn show(&self, hosts: &Restore<'_>, plan: &Plan) -> O::Story {
+        let (operator, everyone) = (&self.convergence.operator, hosts.everyone());
+        if plan.steps.is_empty() {
+            operator.begin(&everyone)
+        } else {
+            operator.show(&everyone, plan, Purpose::PartOfCommand)
+        }
+    }
 }
 
 fn refused(code: Code, reason: String, help: impl Into<String>) -> FleetError {
     FleetError::Refused { code, reason, help: help.into() }
-}
-
-/// The hosts of a cluster file that are not gone, and those of its external etcd.
-pub struct Restore<'a> {
-    /// The nodes, and the hosts that become nodes.
-    pub nodes: &'a Fleet<'a>,
-    /// The hosts in `etcdHosts`.
-    pub etcd: &'a Fleet<'a>,
-}
-
-impl Restore<'_> {
-    fn connection(&self, host: &str) -> Result<&Connection, FleetError> {
-        let found = self.nodes.connections.get(host).or_else(|| self.etcd.connections.get(host));
-        found.ok_or_else(|| FleetError::unfit(host, "it was not reached", None))
-    }
-
-    /// Asks the hosts for their state and their etcd members. `on_wait` reports a wait for a command of an interrupted run.
-    pub fn observe(&self, on_wait: impl Fn(&str, &str) + Sync) -> Result<Remains, FleetError> {
-        let (hosts, etcd_hosts) = (self.nodes.facts(&on_wait)?, self.etcd.facts(&on_wait)?);
-        let mut remains = Remains { hosts, etcd_hosts, ..Remains::default() };
-        if let Some((host, damage)) =
-            remains.notes().find_map(|(host, notes)| Some((host, notes.damage.as_ref()?)))
-        {
-            let help = "check whether an earlier restore has replaced data there; then move the file away, and run the command again";
-            return Err(FleetError::unfit(host, damage, Some(help.into())));
-        }
-        let of_etcd = self.etcd.file.hosts.iter().map(|host| host.name.as_str());
-        let asked: Vec<&str> =
-            remains.nodes(self.nodes.file, Role::ControlPlane).map(|(name, _)| name).chain(of_etcd).collect();
-        let found = in_parallel(&asked, PARALLEL_QUERIES, |host| {
-            let member = self.connection(host)?.query(&ObserveSurvivor)?;
-            Ok(member.map(|member| ((*host).to_owned(), member)))
-        });
-        remains.members = all(found)?.into_iter().flatten().collect();
-        // A reset leaves such a backup on its host.
-        let senders: Vec<&str> =
-            self.nodes.file.present(Role::ControlPlane).map(|host| host.name.as_str()).collect();
-        let waiting = in_parallel(&senders, PARALLEL_QUERIES, |host| {
-            let backups = self.connection(host)?.query(&ListWaitingBackups)?;
-            Ok(backups.into_iter().map(|backup| ((*host).to_owned(), backup)).collect::<Vec<_>>())
-        });
-        remains.waiting = all(waiting)?.concat();
-        Ok(remains)
-    }
-
-    /// The members of the copy that still accept connections, although no host of the file has one.
-    pub fn living_elsewhere(&self, remains: &Remains, copy: &Inventory) -> Result<Vec<String>, FleetError> {
-        let is_of_copy = |member: &Survivor| {
-            member.cluster.is_none() || copy.cluster.is_none() || member.cluster == copy.cluster
-        };
-        let has_member = remains.members.iter().any(|(_, member)| is_of_copy(member));
-        let first = self
-            .nodes
-            .file
-            .present(Role::ControlPlane)
-            .next()
-            .filter(|_| !has_member && !copy.has_external_etcd);
-        let Some(first) = first else { return Ok(Vec::new()) };
-        let is_of_file = |address| remains.hosts.values().any(|(facts, _)| facts.has_address(address));
-        let others: Vec<_> = copy.members.iter().filter(|member| !is_of_file(member.ip())).collect();
-        let targets = others.iter().map(|it| Target {
-            address: it.ip(),
-            port: Port { protocol: Protocol::Tcp, number: it.port() },
-            echoes: false,
-        });
-        let found = self.connection(&first.name)?.query(&ProbeTargets { targets: targets.collect() })?;
-        Ok(others
-            .iter()
-            .zip(found)
-            .filter(|(_, found)| *found == Reach::Open)
-            .map(|(member, _)| member.to_string())
-            .collect())
-    }
-
-    /// The steps up to a cluster with one working control-plane node.
-    pub fn plan(&self, remains: &Remains, course: &Course) -> Result<(Plan, FleetState), FleetError> {
-        let (file, clearing) = (self.nodes.file, course.clearing(remains));
-        let remains = &remains.without(&course.displaced);
-        let (mut founding, mut seen) = (Plan::default(), FleetState::default());
-        if course.control_plane.is_none() {
-            // As for a new cluster, to which the surviving workers do not belong yet.
-            let workers: Vec<&str> = remains.nodes(file, Role::Worker).map(|(name, _)| name).collect();
-            let empty = remains.hosts.iter().filter(|(name, _)| !workers.contains(&name.as_str()));
-            seen = self.nodes.survey(
-                empty.map(|(name, facts)| (name.clone(), facts.clone())).collect(),
-                Default::default(),
-            )?;
-            founding = plan(file, &seen)?;
-            founding.steps.retain(|step| step.action <= Action::Init);
-            let with_proxy = file
-                .present(Role::Worker)
-                .filter(|host| file.endpoint.as_ref().is_some_and(|it| it.is_on(host)));
-            let surviving = with_proxy.filter(|host| workers.contains(&host.name.as_str()));
-            founding.steps.extend(surviving.map(|host| Step::new(&host.name, Action::StartProxy)));
-            founding.steps.sort_by_key(|step| step.action);
-        }
-        let founder = founding
-            .steps
-            .pop_if(|step| step.action == Action::Init)
-            .map(|step| Step::new(&step.host, Action::Refound));
-        let changes =
-            [clearing, founding.steps.clone(), course.steps(remains), founder.into_iter().collect()].concat();
-        let steps = [preparation::steps(file, remains, course, &changes), changes].concat();
-        Ok((Plan { steps, api_servers: founding.api_servers, ..Plan::default() }, seen))
-    }
 }

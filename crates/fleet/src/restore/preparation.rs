@@ -1,12 +1,13 @@
 //! What a restore does while the former cluster still runs: it checks the room of all members, uploads the backup, and verifies it.
 
 use cluster::artifacts::layout::ETCD_DATA_DIR;
+use host::ShellWord;
 use host::parallel::in_parallel;
 use lifecycle::etcd::preparation::RestoreDuty;
 use lifecycle::etcd::requests::{CheckRestoreDuty, RemoveUploadedBackup};
 use lifecycle::etcd::restore::uploaded;
 
-use super::{Course, Data, Remains, Restore, RestoreOrder};
+use super::{Course, Data, REPEAT, Remains, Restore, RestoreOrder, RestoreWish};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::file::{ClusterFile, Role};
@@ -42,6 +43,19 @@ pub(super) fn steps(file: &ClusterFile, remains: &Remains, course: &Course, late
 /// Whether a step with this action belongs to [`Restore::prepare`].
 pub(super) fn is_preparation(action: Action) -> bool {
     matches!(action, Action::CheckRoom | Action::UploadBackup | Action::VerifyBackup)
+}
+
+/// The advice if a restore ends before its first change.
+pub(super) fn advice(remains: &Remains, wish: &RestoreWish) -> String {
+    let advice = format!("{REPEAT}. This run has stopped nothing, and has replaced no data");
+    match remains.halted().as_slice() {
+        [] => advice,
+        halted => format!(
+            "{advice}\nAn earlier run has halted the etcd members of {}. To give that run up: kubewright cluster restore {} abort",
+            halted.join(", "),
+            ShellWord::of(&wish.path)
+        ),
+    }
 }
 
 impl RestoreOrder<'_> {

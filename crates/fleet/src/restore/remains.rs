@@ -72,6 +72,13 @@ impl Remains {
         self.hosts.iter().chain(&self.etcd_hosts).map(|(host, (facts, _))| (host.as_str(), &facts.restore))
     }
 
+    /// What the hosts could not read of their members, each on one line.
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.members.iter().flat_map(|(host, member)| {
+            member.unreadable.iter().map(move |warning| format!("{host}: {}", warning.replace('\n', "\\n")))
+        })
+    }
+
     /// The hosts whose members are halted.
     pub fn halted(&self) -> Vec<&str> {
         let halted = self.notes().filter(|(host, notes)| notes.is_halted && self.member(host).is_some());

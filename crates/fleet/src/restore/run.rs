@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use host::parallel::in_parallel;
 use lifecycle::agent::requests::{ForgetLostNodes, ObserveFacts};
 use lifecycle::backup::Inventory;
+use lifecycle::drift::requests::{ListDrift, RecordBaseline, RecordRunStart};
 use lifecycle::etcd::requests::{
     HaltMember, RecordRestore, SetMemberAside, StartMember, StartMemberAndWait, VerifyUploadedBackup,
 };
@@ -37,7 +38,7 @@ pub struct RestoreSource {
 
 /// What a restore works with.
 #[derive(Clone, Copy)]
-pub struct RestoreOrder<'a> {
+pub(super) struct RestoreOrder<'a> {
     /// From [`Restore::plan`].
     pub plan: &'a Plan,
     /// What the plan was made of.
@@ -60,8 +61,9 @@ impl<'a> RestoreOrder<'a> {
     /// The record of this run, or of the one that it resumes.
     pub fn record(&self) -> RestoreRecord {
         let (course, twin_of) = (self.course, self.course.twin_of.clone());
+        let moved_endpoint = course.moved_endpoint.clone();
         if let Some(record) = &course.resumed {
-            return RestoreRecord { twin_of, ..record.clone() };
+            return RestoreRecord { twin_of, moved_endpoint, ..record.clone() };
         }
         let source =
             self.source.filter(|_| matches!(course.data, Data::Copy(_)) || course.control_plane.is_none());
@@ -73,6 +75,7 @@ impl<'a> RestoreOrder<'a> {
             cluster: source.map_or_else(survivor, |source| source.inventory.cluster.clone()),
             is_practice: self.wish.backups == BackupWish::Practice,
             twin_of,
+            moved_endpoint,
             is_founding: course.control_plane.is_none(),
             is_past_return: self.remains.is_past_return() && !self.remains.halted().is_empty(),
             ..RestoreRecord::default()
@@ -109,7 +112,7 @@ impl Restore<'_> {
         let order = RestoreOrder { remains: &remains, ..order };
 
         let (preparing, restoring): (Vec<&Step>, Vec<&Step>) =
-            rest.into_iter().partition(|step| step.action < Action::Init);
+            rest.into_iter().partition(|step| step.action <= Action::StartProxy);
         let hosts: Vec<&str> = self.nodes.file.hosts.iter().map(|host| host.name.as_str()).collect();
         let prepare = |host: &&str| {
             preparing
@@ -267,6 +270,10 @@ impl Restore<'_> {
                 });
             }
             Action::Refound => return self.refound(order, site),
+            Action::SwitchEndpoint => {
+                let moved = order.course.moved_endpoint.as_ref();
+                moved.map_or(Ok(()), |moved| follow_endpoint(site, &moved.to))
+            }
             Action::ForgetLost => return self.forget_lost(order, site).map(Value::from),
             action => fleet.set_feature(site, action),
         };
@@ -362,6 +369,14 @@ impl Restore<'_> {
         })?;
         Ok(removed.unwrap_or_default())
     }
+}
+
+/// Points a worker's kubelet to the endpoint. The change is this run's, so it must not count as drift.
+fn follow_endpoint(site: Site<'_>, endpoint: &str) -> Result<(), FleetError> {
+    let earlier = BTreeSet::from_iter(site.connection.query(&ListDrift)?);
+    site.connection.query(&RecordRunStart { earlier: earlier.clone() })?;
+    site.operate(&["endpoint", "set", endpoint], &[])?;
+    site.connection.query(&RecordBaseline { earlier })
 }
 
 /// Calls `work` with the paths of the copy and its key on a host, which keeps neither.

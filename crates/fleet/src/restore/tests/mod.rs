@@ -1,5 +1,6 @@
 //! The decisions of `cluster restore`.
 
+mod endpoint;
 mod preparation;
 mod properties;
 mod run;
@@ -8,9 +9,10 @@ use std::path::Path;
 
 use host::Explain;
 use lifecycle::agent::facts::HostFacts;
-use lifecycle::backup::Folder;
 use lifecycle::backup::WaitingBackup;
+use lifecycle::backup::{Folder, Inventory};
 use lifecycle::etcd::restore_notes::{RestoreNotes, RestoreRecord};
+use lifecycle::etcd::survivor::Survivor;
 use storage::Object;
 
 use super::*;

@@ -34,7 +34,7 @@ const UNTRIED_FILES: &str = "One node gets the untried files first, and goes bac
 
 /// The user who has run a command on a cluster file.
 pub(super) struct Terminal<'a> {
-    command: &'a Command<'a>,
+    pub(super) command: &'a Command<'a>,
     path: &'a Path,
 }
 

@@ -17,11 +17,17 @@ use crate::commands::private_cache::private_cache;
 use crate::commands::{Command, Failure, wait};
 
 /// A backup on this machine, which is intact.
-pub(super) struct Fetched<'a> {
+pub(in crate::commands::cluster) struct Fetched<'a> {
     pub(super) source: RestoreSource,
     /// When it was made; `None` for a file of the user.
     pub(super) time: Option<Timestamp>,
     _download: Option<Download<'a>>,
+}
+
+impl AsRef<RestoreSource> for Fetched<'_> {
+    fn as_ref(&self) -> &RestoreSource {
+        &self.source
+    }
 }
 
 /// A file that is removed at the end of the run.

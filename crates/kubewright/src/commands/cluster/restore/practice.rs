@@ -107,6 +107,7 @@ mod tests {
                 offer: None,
                 displaced: Vec::new(),
                 twin_of: None,
+                moved_endpoint: None,
                 resumed: None,
             };
             consequences(&remains, &course, &RestoreWish { backups, ..RestoreWish::default() })

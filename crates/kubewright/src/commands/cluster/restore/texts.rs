@@ -5,7 +5,7 @@ use std::path::Path;
 
 use fleet::file::ClusterFile;
 use fleet::plan::target;
-use fleet::restore::{BackupWish, Course, Data, Leftovers, Remains, RestoreWish};
+use fleet::restore::{BackupWish, Course, Data, Leftovers, Proposal, RestoreWish};
 use host::ShellWord;
 use serde_json::{Value, json};
 
@@ -14,12 +14,8 @@ use super::practice::{self, ObservedHold};
 use crate::render::{human_duration, table, tasks};
 
 /// What the user agrees to.
-pub(super) fn consequences(
-    file: &ClusterFile,
-    fetched: Option<&Fetched<'_>>,
-    (remains, course): (&Remains, &Course),
-    (gone, wish): (&[String], &RestoreWish),
-) -> String {
+pub(super) fn consequences(proposal: &Proposal<'_, Fetched<'_>>) -> String {
+    let Proposal { file, wish, remains, backup: fetched, course, gone } = *proposal;
     let mut lines = match (&course.resumed, &course.data, fetched) {
         (Some(record), ..) => {
             let origin = record
@@ -45,6 +41,13 @@ pub(super) fn consequences(
             course.displaced.join(", ")
         ));
     }
+    lines.extend(course.moved_endpoint.as_ref().map(|moved| {
+        format!(
+            "The endpoint changes from {} to {}. kube-proxy and the surviving workers follow; other kubeconfigs do not.",
+            table::cell(&moved.from),
+            table::cell(&moved.to)
+        )
+    }));
     lines.push("Then the file is applied, and empty hosts join.".into());
     lines.extend(target(file).map(|target| match (&course.twin_of, wish.backups) {
         (None, _) => format!("At the end, the cluster takes over the backups in {target}."),
@@ -85,19 +88,6 @@ fn of_backup(file: &ClusterFile, fetched: &Fetched<'_>, wish: &RestoreWish) -> V
         ));
     }
     lines
-}
-
-/// The advice if a restore ends before its first change.
-pub(super) fn after_failed_preparation(remains: &Remains, path: &Path) -> String {
-    let advice = format!("{}. This run has stopped nothing, and has replaced no data", super::AGAIN);
-    match remains.halted().as_slice() {
-        [] => advice,
-        halted => format!(
-            "{advice}\nAn earlier run has halted the etcd members of {}. To give that run up: kubewright cluster restore {} abort",
-            halted.join(", "),
-            ShellWord::of(path)
-        ),
-    }
 }
 
 /// A restore that has succeeded.
