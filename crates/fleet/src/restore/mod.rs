@@ -117,8 +117,9 @@ impl<O: RestoreOperator> ClusterRestore<'_, O> {
         let remains = self.observe(&hosts)?;
         remains.warnings().for_each(|warning| context.tell(Event::warning(warning)));
         identity::check_practice(&remains, &wish)?;
-        let fetched =
-            needs_backup(file, &remains, &wish).then(|| operator.fetch(file, &remains, &wish)).transpose()?;
+        let fetched = needs_backup(file, &remains, &wish)
+            .then(|| operator.fetch(hosts.nodes, &remains, &wish))
+            .transpose()?;
         let source = fetched.as_ref().map(AsRef::as_ref);
         let backup = source.map(|source| &source.inventory);
         let elsewhere = backup.map_or(Ok(Vec::new()), |backup| hosts.living_elsewhere(&remains, backup))?;
@@ -155,7 +156,7 @@ impl<O: RestoreOperator> ClusterRestore<'_, O> {
             require_same_course()?;
         }
 
-        // Upload and verify, and only then stop and replace.
+        // Upload, verify and back up, and only then stop and replace.
         let (record, left) = operator.follow(&story, |on_event| {
             let order = RestoreOrder {
                 plan: &plan,

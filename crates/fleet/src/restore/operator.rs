@@ -3,6 +3,7 @@
 use super::{Course, Remains, RestoreSource, RestoreWish};
 use crate::converge::Operator;
 use crate::file::ClusterFile;
+use crate::hosts::Fleet;
 
 /// The operator's side of a restore: the way to the backups, and the prompts. It decides nothing.
 pub trait RestoreOperator: Operator {
@@ -12,7 +13,7 @@ pub trait RestoreOperator: Operator {
     /// Fetches the backup that the wish or an interrupted run names, or else the cluster's newest.
     fn fetch(
         &self,
-        file: &ClusterFile,
+        nodes: &Fleet<'_>,
         remains: &Remains,
         wish: &RestoreWish,
     ) -> Result<Self::Backup, Self::Error>;

@@ -1,8 +1,10 @@
-//! What a restore does while the former cluster still runs: it checks the room of all members, uploads the backup, and verifies it.
+//! What a restore does while the former cluster still runs: it checks the room of all members, uploads and verifies the backup, and
+//! backs up the data that it is going to replace.
 
 use cluster::artifacts::layout::ETCD_DATA_DIR;
 use host::ShellWord;
 use host::parallel::in_parallel;
+use lifecycle::backup::Irreversible;
 use lifecycle::etcd::preparation::RestoreDuty;
 use lifecycle::etcd::requests::{CheckRestoreDuty, RemoveUploadedBackup};
 use lifecycle::etcd::restore::uploaded;
@@ -114,6 +116,9 @@ impl Restore<'_> {
             all(in_parallel(&others, PARALLEL_QUERIES, |host| {
                 self.connection(host)?.query(&order.duty_check(host)?)
             }))?;
+            if let (Data::Copy(_), Some(host)) = (&order.course.data, &order.course.control_plane) {
+                self.nodes.back_up_before(host, Irreversible::Restore, order.on_event)?;
+            }
             confirm_course()
         };
         prepare().inspect_err(|_| self.remove_uploads_after_failure())

@@ -91,7 +91,7 @@ async fn agree(context: Context<'_>) -> Result<Secret<String>, BackupError> {
     }
     let own = match of_schedule(context)? {
         Some(text) => Some(text),
-        None => files_in(context, BACKUP_KEYS)?
+        None => files_in(context, &context.state_directory.join(BACKUP_KEYS))?
             .first()
             .map(|file| read_key(context, file))
             .transpose()?
@@ -128,16 +128,31 @@ pub fn key_for(context: Context<'_>, file: &Path) -> Option<PathBuf> {
     // Users other than root cannot read these keys, and have to name theirs.
     context.host.failed_reads().ignore_for_hint(|| {
         let of_schedules = BackupSituation::kept_keys(context).unwrap_or_default();
-        let others =
-            [BACKUP_KEYS, SNAPSHOT_KEYS].map(|directory| files_in(context, directory).unwrap_or_default());
-        let mut all = of_schedules.iter().map(|key| kept_key_file(context, key)).chain(others.concat());
-        all.find(|path| read_key(context, path).is_ok_and(|(key, _)| opens(context.host, file, &key)))
+        let in_directory = |name| key_in(context, &context.state_directory.join(name), file);
+        first_that_opens(context, of_schedules.iter().map(|key| kept_key_file(context, key)), file)
+            .or_else(|| [BACKUP_KEYS, SNAPSHOT_KEYS].into_iter().find_map(in_directory))
     })
 }
 
-fn files_in(context: Context<'_>, name: &str) -> Result<Vec<PathBuf>, HostError> {
-    let directory = context.state_directory.join(name);
+/// The file `*.key` in a directory with the key of a backup or of a snapshot. What cannot be read is passed over.
+pub fn key_in(context: Context<'_>, directory: &Path, file: &Path) -> Option<PathBuf> {
+    context
+        .host
+        .failed_reads()
+        .ignore_for_hint(|| first_that_opens(context, files_in(context, directory).ok()?, file))
+}
+
+fn first_that_opens(
+    context: Context<'_>,
+    keys: impl IntoIterator<Item = PathBuf>,
+    file: &Path,
+) -> Option<PathBuf> {
+    keys.into_iter()
+        .find(|path| read_key(context, path).is_ok_and(|(key, _)| opens(context.host, file, &key)))
+}
+
+fn files_in(context: Context<'_>, directory: &Path) -> Result<Vec<PathBuf>, HostError> {
     let files =
-        context.host.list(&directory)?.unwrap_or_default().into_iter().map(|name| directory.join(name));
+        context.host.list(directory)?.unwrap_or_default().into_iter().map(|name| directory.join(name));
     Ok(files.filter(|file| file.extension().is_some_and(|it| it == "key")).collect())
 }

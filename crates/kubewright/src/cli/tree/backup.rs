@@ -136,7 +136,7 @@ pub const CLUSTER_RESTORE: Command = Command::run(
     "Restore the cluster from a backup",
     &[
         &[
-            Flag::text("copy", "", "Name of a backup at the target, or a file. Default: the newest backup."),
+            Flag::text("copy", "", "Name of a backup at the target, or a file on this machine or on a control-plane host. Default: the newest backup."),
             Flag::text("key-file", "", "File with a former key, if the backup needs it. Default: the key of the cluster file."),
             Flag::list("gone", &[], "Hosts that cannot be reached, and are switched off or destroyed."),
             Flag::switch("recover", "Keep the newer data of the surviving etcd members, and only replace what is lost."),
@@ -153,9 +153,10 @@ pub const CLUSTER_RESTORE: Command = Command::run(
 )
 .takes(Positionals::AtMost(2))
 .long(
-    r#"Fetches a backup from the target in the field 'backup', shows what will be lost, and asks. The hosts may still run, have lost their
-majority, or be empty, also at new addresses. Data that is replaced stays on its host. In the end the file is applied: empty hosts
-join, and surviving workers return as they are.
+    r#"Fetches a backup from the target in the field 'backup' or, without that field, from the control-plane hosts. Then it shows what will be
+lost, and asks. The hosts may still run, have lost their majority, or be empty, also at new addresses. A cluster that works is backed up
+first, and data that is replaced stays on its host. In the end the file is applied: empty hosts join, and surviving workers return as
+they are.
 
 If a host has newer data than the backup, you are asked whether the cluster should continue from it instead. --yes does not answer that.
 If a run is interrupted, run it again: data that it has restored is not replaced a second time. As long as it has replaced no data,

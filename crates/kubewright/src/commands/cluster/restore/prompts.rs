@@ -2,6 +2,7 @@
 
 use fleet::converge::Purpose;
 use fleet::file::ClusterFile;
+use fleet::hosts::Fleet;
 use fleet::restore::{Proposal, Remains, RestoreOperator, RestoreWish};
 use host::Code;
 use kubeadm::context::question::{self, Question};
@@ -19,11 +20,11 @@ impl<'a> RestoreOperator for Terminal<'a> {
 
     fn fetch(
         &self,
-        file: &ClusterFile,
+        nodes: &Fleet<'_>,
         remains: &Remains,
         wish: &RestoreWish,
     ) -> Result<Fetched<'a>, Failure> {
-        fetch(self.command, file, remains, wish)
+        fetch(self.command, nodes, remains, wish)
     }
 
     /// `--yes` does not answer this question.
