@@ -54,8 +54,8 @@ pub enum BackupError {
     Flawed { name: String, flaw: Flaw },
     #[error("the newest backup, {name}, cannot rebuild the cluster on empty hosts")]
     NewestUnusable { name: String, good: String },
-    #[error("no local backup is taken, because it would leave {0}")]
-    Threshold(String),
+    #[error("no local backup is taken, because it would leave {crossed}")]
+    Threshold { crossed: String, shortfall: u64 },
     #[error("no backup with the key of the schedule would be left")]
     LastBackup,
     #[error("the schedule has changed meanwhile")]
@@ -97,16 +97,17 @@ pub enum BackupError {
 }
 
 impl BackupError {
-    /// Whether a disk lacks the room for a backup.
-    pub(super) fn is_full(&self) -> bool {
+    /// If a disk lacks the room for a backup, how many bytes it lacks at least.
+    pub(super) fn shortfall(&self) -> Option<u64> {
         match self {
-            Self::Threshold(_) | Self::Save(SaveError::Take(TakeError::Space(SpaceError::Full { .. }))) => {
-                true
+            Self::Threshold { shortfall, .. } => Some(*shortfall),
+            Self::Save(SaveError::Take(TakeError::Space(SpaceError::Full { free, needed, .. }))) => {
+                Some(needed.saturating_sub(*free))
             }
             Self::Save(SaveError::Take(TakeError::Host(e))) => {
-                e.io().is_some_and(|e| matches!(e.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded))
+                matches!(e.io()?.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded).then_some(1)
             }
-            _ => false,
+            _ => None,
         }
     }
 }
@@ -130,7 +131,7 @@ impl Explain for BackupError {
             Self::Settings { .. } | Self::NoSchedule | Self::Program { .. } => "backup.settings",
             Self::NoCluster | Self::NoMember | Self::Changed | Self::Rescheduled => "backup.not-taken",
             Self::KeyNotConfirmed { .. } | Self::OtherKey { .. } => "backup.other-key",
-            Self::Threshold(_) => "etcd.disk-space",
+            Self::Threshold { .. } => "etcd.disk-space",
             Self::OtherCluster { .. } => "backup.other-cluster",
             Self::Flawed { .. } | Self::NewestUnusable { .. } => "backup.unusable",
             Self::Doubt(_) | Self::LastBackup => "backup.not-deleted",
@@ -155,7 +156,7 @@ impl Explain for BackupError {
         Some(match self {
             Self::Settings { .. } | Self::NoSchedule => "name a target with --to, or see: kubewright etcd snapshot schedule --help".into(),
             Self::Program { .. } => "put it into a directory of root, such as /usr/local/bin".into(),
-            Self::Threshold(_) => "free space there, or name another disk: kubewright etcd snapshot schedule --directory DIRECTORY".into(),
+            Self::Threshold { .. } => "free space there, or name another disk: kubewright etcd snapshot schedule --directory DIRECTORY".into(),
             Self::NoMember => "reset this node, and join it again".into(),
             Self::NoCluster => "see: kubewright etcd status".into(),
             Self::Changed | Self::Rescheduled => "run the command again; a timer does so by itself".into(),

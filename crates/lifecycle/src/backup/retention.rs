@@ -36,6 +36,27 @@ pub(super) struct DeletionPermit<'a> {
     keep: usize,
 }
 
+/// Why backups are deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// A new backup has arrived.
+    Retention,
+    /// The disk has no room for a new one.
+    Room,
+}
+
+/// How many of the backups with the key of `good` can stay if `shortfall` bytes have to become free. `None` if that would take
+/// `good`, or leave fewer than `least`.
+pub(super) fn keep_for_room(folder: &Folder, good: &Copy, least: usize, shortfall: u64) -> Option<usize> {
+    let own: Vec<&Copy> = folder.copies.iter().filter(|copy| copy.key == good.key).collect();
+    let mut freed = 0;
+    let gone = own.iter().take_while(|copy| **copy != good).position(|copy| {
+        freed += copy.object.size;
+        freed >= shortfall
+    })?;
+    Some(own.len() - gone - 1).filter(|keep| *keep >= least)
+}
+
 /// What a node knows when it wants to delete.
 #[derive(Clone, Copy)]
 pub(super) struct Evidence<'a> {
@@ -76,7 +97,12 @@ impl<'a> DeletionPermit<'a> {
     /// newest that has passed a drill, and the newest that is not known to be unusable.
     /// A backup from the future counts as the oldest. `opened_states` says which backups of
     /// version 1 have this key.
-    pub fn outdated(&self, opened_states: &BTreeSet<String>, now: Timestamp) -> Result<Vec<&'a Copy>, Doubt> {
+    pub fn outdated(
+        &self,
+        opened_states: &BTreeSet<String>,
+        purpose: Purpose,
+        now: Timestamp,
+    ) -> Result<Vec<&'a Copy>, Doubt> {
         let Self { proven, folder, keep } = *self;
         let has_key = |copy: &&Copy| match &copy.key {
             Some(key) => key == proven.key_fingerprint(),
@@ -87,6 +113,9 @@ impl<'a> DeletionPermit<'a> {
         let passed = copies.iter().copied().rfind(|copy| folder.has_passed(copy) == Some(true));
         let has_failed = copies.iter().any(|copy| folder.finding(copy) == Some(Finding::Failed));
         let usable = copies.iter().copied().rfind(|copy| folder.finding(copy) != Some(Finding::Unusable));
+        // Each restore adds two backups, just when the administrator may have to go further back.
+        let is_restored = copies.iter().rev().take(keep).any(|copy| folder.is_discarded(copy));
+        let keep = if is_restored && purpose == Purpose::Retention { keep.saturating_mul(2) } else { keep };
         copies.truncate(copies.len().saturating_sub(keep));
         copies.retain(|copy| *copy != proven.copy() && Some(*copy) != passed && Some(*copy) != usable);
         // What fails a drill may be in all recent backups, so an older one may be the last that restores.

@@ -16,7 +16,7 @@ use storage::{Object, StorageError};
 use super::folder::{Finding, Mark, is_young};
 use super::notes::{BackupNote, Seen};
 use super::proof::{Flaw, ProvenBackup, flaw_of};
-use super::retention::{DeletionPermit, Evidence};
+use super::retention::{DeletionPermit, Evidence, Purpose, keep_for_room};
 use super::sender::Sender;
 use super::{
     BackupError, Copy, Destination, Folder, Location, Ownership, Schedule, cluster_key, local, membership,
@@ -245,7 +245,7 @@ impl Run<'_> {
         if self.lost_cluster().is_none() {
             sent.flaw = flaw_of(&proof).cloned();
             if let (Ok(proven), Some(policy)) = (&proof, self.deleting_policy()) {
-                sent.removed.extend(self.prune(proven, &folder, policy).await);
+                sent.removed.extend(self.prune(proven, &folder, policy, Purpose::Retention).await);
             }
         }
         if sender.target.is_local()
@@ -264,7 +264,7 @@ impl Run<'_> {
     }
 
     /// Takes a backup. In a directory that lacks the room, the oldest backups make way: in the default one all but the newest, because
-    /// etcd needs that disk, and in the user's only those that the new backup would displace anyway.
+    /// etcd needs that disk, and in the user's only those that the new backup would displace anyway. None goes unless that helps.
     async fn take_with_room(&self, removed: &mut Vec<Object>) -> Result<Copy, BackupError> {
         let (sender, context, directory) = (&self.sender, self.sender.context, Path::new(self.sender.place));
         let is_default = directory == local::default_directory(context);
@@ -276,19 +276,19 @@ impl Run<'_> {
                 sender.take(self.policy.as_ref()).await
             };
             let (error, policy) = match (taken.await, self.deleting_policy()) {
-                (Err(error), Some(policy)) if error.is_full() && policy.is_local() => (error, policy),
+                (Err(error), Some(policy)) if policy.is_local() => (error, policy),
                 (taken, _) => return taken,
             };
+            let Some(shortfall) = error.shortfall() else { return Err(error) };
             let folder = sender.list().await?;
-            let own: Vec<&Copy> =
-                folder.copies.iter().filter(|copy| copy.key == policy.key_fingerprint).collect();
-            let keep = if is_default { own.len() } else { policy.keep }.saturating_sub(1);
-            let Some(newest) = own.last() else { return Err(error) };
-            let Ok(proven) = ProvenBackup::of_stored(context, &sender.target, newest, sender.key).await?
-            else {
+            let least = if is_default { 1 } else { policy.keep.saturating_sub(1) };
+            let Some(good) = folder.newest_good(sender.now()) else { return Err(error) };
+            let Some(keep) = keep_for_room(&folder, good, least, shortfall) else { return Err(error) };
+            let Ok(proven) = ProvenBackup::of_stored(context, &sender.target, good, sender.key).await? else {
                 return Err(error);
             };
-            let deleted = self.prune(&proven, &folder, &BackupPolicy { keep, ..policy.clone() }).await;
+            let deleted =
+                self.prune(&proven, &folder, &BackupPolicy { keep, ..policy.clone() }, Purpose::Room).await;
             if deleted.is_empty() {
                 return Err(error);
             }
@@ -297,7 +297,13 @@ impl Run<'_> {
     }
 
     /// Deletes what a policy does not keep, and returns it. A doubt or a refusal is only a warning.
-    async fn prune(&self, proven: &ProvenBackup, folder: &Folder, own: &BackupPolicy) -> Vec<Object> {
+    async fn prune(
+        &self,
+        proven: &ProvenBackup,
+        folder: &Folder,
+        own: &BackupPolicy,
+        purpose: Purpose,
+    ) -> Vec<Object> {
         let sender = &self.sender;
         if folder.copies.len() <= own.keep {
             return Vec::new();
@@ -308,7 +314,8 @@ impl Run<'_> {
         let deleted = async {
             let permit = DeletionPermit::grant(proven, evidence).map_err(BackupError::Doubt)?;
             let opened_states = unnamed_keys::opened_states(sender, folder).await;
-            let outdated = permit.outdated(&opened_states, sender.now()).map_err(BackupError::Doubt)?;
+            let outdated =
+                permit.outdated(&opened_states, purpose, sender.now()).map_err(BackupError::Doubt)?;
             let deletion = permit.delete(&sender.target, &outdated, sender.now()).await?;
             if !outdated.is_empty() {
                 sender.report_deletion(deletion);

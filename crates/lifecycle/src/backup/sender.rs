@@ -216,7 +216,9 @@ impl<'a> Sender<'a> {
         let size =
             self.member.status().await.map_err(SaveError::from)?.db_size.try_into().unwrap_or_default();
         let crossed = disk_thresholds::crossed_by(self.context.host, directory, size)?;
-        crossed.map_or(Ok(()), |crossed| Err(BackupError::Threshold(crossed.to_string())))
+        crossed.map_or(Ok(()), |crossed| {
+            Err(BackupError::Threshold { crossed: crossed.to_string(), shortfall: crossed.shortfall() })
+        })
     }
 
     /// A remote backup matters more than the kubelet's thresholds, so it only warns. Reading it back may need its `size` once more.

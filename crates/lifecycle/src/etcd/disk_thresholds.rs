@@ -44,6 +44,13 @@ struct Threshold {
     amount: String,
 }
 
+impl CrossedThreshold {
+    /// The bytes that have to become free.
+    pub fn shortfall(&self) -> u64 {
+        self.wanted.saturating_sub(self.left)
+    }
+}
+
 impl fmt::Display for CrossedThreshold {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Threshold { field, signal, amount } = &self.threshold;

@@ -29,7 +29,7 @@ fn deleted(
     let (folder, proven) = (owned(objects), ProvenBackup::assumed(&Copy::of(sent).unwrap()));
     let permit =
         DeletionPermit::grant(&proven, Evidence { own, of_cluster, owner: Some(ETCD), folder: &folder })?;
-    let outdated = permit.outdated(&["00000001".into()].into(), at(10))?;
+    let outdated = permit.outdated(&["00000001".into()].into(), Purpose::Retention, at(10))?;
     Ok(outdated.iter().map(|copy| copy.time.duration_since(at(0)).as_hours()).collect())
 }
 
@@ -74,6 +74,25 @@ fn a_drill_protects_its_backup_and_a_failed_one_all_others() {
     assert_eq!(with(&[mark(4, false, 4)]), Err(Doubt::FailedDrill));
     // A drill that cannot run leaves no mark.
     assert_eq!(with(&[]), Ok(vec![1, 2, 3, 4]));
+}
+
+#[test]
+fn a_restore_does_not_push_out_the_backups_from_before_it() {
+    let discarded = object(crate::backup::folder::Mark::name(at(3), Finding::Discarded, at(3)));
+    let objects = [discarded, copy(1), copy(2), copy(3), copy(4), copy(5)];
+    assert_eq!(after(&objects[..5], 4, 2), Ok(vec![]));
+    assert_eq!(after(&objects, 5, 2), Ok(vec![1, 2, 3]));
+}
+
+#[test]
+fn backups_make_way_only_if_that_gives_enough_room() {
+    let folder = folder([1, 2, 3, 4].map(|hour| Object { size: 10, ..copy(hour) }).into());
+    let keep = |good: usize, least, shortfall| keep_for_room(&folder, &folder.copies[good], least, shortfall);
+    assert_eq!(
+        [1, 10, 11, 30, 31].map(|bytes| keep(3, 1, bytes)),
+        [Some(3), Some(3), Some(2), Some(1), None]
+    );
+    assert_eq!((keep(3, 3, 11), keep(1, 1, 11)), (None, None));
 }
 
 #[test]
@@ -152,7 +171,9 @@ impl Life {
             &proven,
             Evidence { own: &own, of_cluster, owner: Some(ETCD), folder: &folder },
         );
-        let outdated = permit.and_then(|permit| permit.outdated(&BTreeSet::new(), now)).unwrap_or_default();
+        let outdated = permit
+            .and_then(|permit| permit.outdated(&BTreeSet::new(), Purpose::Retention, now))
+            .unwrap_or_default();
         for copy in &outdated {
             assert_eq!(
                 (&copy.key, &copy.object.folder),
