@@ -156,7 +156,7 @@ impl<O: RestoreOperator> ClusterRestore<'_, O> {
             require_same_course()?;
         }
 
-        // Upload, verify and back up, and only then stop and replace.
+        // Back up, upload and verify, and only then stop and replace.
         let (record, left) = operator.follow(&story, |on_event| {
             let order = RestoreOrder {
                 plan: &plan,

@@ -1,5 +1,5 @@
-//! What a restore does while the former cluster still runs: it checks the room of all members, uploads and verifies the backup, and
-//! backs up the data that it is going to replace.
+//! What a restore does while the former cluster still runs: it checks the room of all members, backs up the data that it is going to
+//! replace, and uploads and verifies the backup.
 
 use cluster::artifacts::layout::ETCD_DATA_DIR;
 use host::ShellWord;
@@ -109,6 +109,13 @@ impl Restore<'_> {
         }
         let prepare = || {
             all(in_parallel(&checks, PARALLEL_QUERIES, |step| self.step(order, step)))?;
+            if let (Data::Copy(_), Some(host)) = (&order.course.data, &order.course.control_plane) {
+                self.nodes.back_up_before(host, Irreversible::Restore, order.on_event)?;
+                // That backup may have taken the room.
+                if order.plans(host, Action::CheckRoom) {
+                    self.connection(host)?.query(&order.duty_check(host)?)?;
+                }
+            }
             rest.iter().try_for_each(|step| self.step(order, step).map(drop))?;
             // The disk of another member may have filled up during the upload.
             let hosts = checks.iter().map(|step| step.host.as_str());
@@ -116,9 +123,6 @@ impl Restore<'_> {
             all(in_parallel(&others, PARALLEL_QUERIES, |host| {
                 self.connection(host)?.query(&order.duty_check(host)?)
             }))?;
-            if let (Data::Copy(_), Some(host)) = (&order.course.data, &order.course.control_plane) {
-                self.nodes.back_up_before(host, Irreversible::Restore, order.on_event)?;
-            }
             confirm_course()
         };
         prepare().inspect_err(|_| self.remove_uploads_after_failure())

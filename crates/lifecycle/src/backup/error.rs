@@ -60,6 +60,8 @@ pub enum BackupError {
     LastBackup,
     #[error("the schedule has changed meanwhile")]
     Rescheduled,
+    #[error("an earlier backup has not reached the target, and the restore may need it")]
+    Waiting,
     #[error("{path} is damaged: {reason}")]
     Settings { path: PathBuf, reason: String },
     #[error("this node has no schedule of backups")]
@@ -129,7 +131,9 @@ impl Explain for BackupError {
     fn code(&self) -> Code {
         Code(match self {
             Self::Settings { .. } | Self::NoSchedule | Self::Program { .. } => "backup.settings",
-            Self::NoCluster | Self::NoMember | Self::Changed | Self::Rescheduled => "backup.not-taken",
+            Self::NoCluster | Self::NoMember | Self::Changed | Self::Rescheduled | Self::Waiting => {
+                "backup.not-taken"
+            }
             Self::KeyNotConfirmed { .. } | Self::OtherKey { .. } => "backup.other-key",
             Self::Threshold { .. } => "etcd.disk-space",
             Self::OtherCluster { .. } => "backup.other-cluster",
@@ -157,6 +161,7 @@ impl Explain for BackupError {
             Self::Settings { .. } | Self::NoSchedule => "name a target with --to, or see: kubewright etcd snapshot schedule --help".into(),
             Self::Program { .. } => "put it into a directory of root, such as /usr/local/bin".into(),
             Self::Threshold { .. } => "free space there, or name another disk: kubewright etcd snapshot schedule --directory DIRECTORY".into(),
+            Self::Waiting => "send it first: kubewright etcd snapshot send".into(),
             Self::NoMember => "reset this node, and join it again".into(),
             Self::NoCluster => "see: kubewright etcd status".into(),
             Self::Changed | Self::Rescheduled => "run the command again; a timer does so by itself".into(),

@@ -36,7 +36,7 @@ pub enum Occasion {
     Now,
     /// A timer has fired. It does nothing if this or another node has done the work in time.
     Timer,
-    /// A restore is about to discard the data. Nothing is deleted, because the restore may need any backup.
+    /// A restore is about to discard the data. No backup is deleted or moved, because the restore may need any.
     BeforeRestore,
 }
 
@@ -94,18 +94,21 @@ pub async fn send(
     let run =
         Run { sender, policy: schedule.map(|it| it.policy), has_api_server: of_cluster.is_some(), occasion };
     let folder = match run.sender.list().await {
-        Err(BackupError::Storage(source)) if !run.sender.target.is_local() => {
+        Err(BackupError::Storage(source)) if run.may_keep_back() => {
             return Err(run.keep_back(source).await);
         }
         listed => listed?,
     };
+    if occasion == Occasion::BeforeRestore && run.sender.waiting(run.sender.cluster())?.is_some() {
+        return Err(BackupError::Waiting);
+    }
     run.sender.check_owner(&folder, ownership)?;
     if folder.owner() != run.sender.owner() {
         run.sender.claim(&folder).await?;
     }
     run.note(&folder);
     let mut sent = Sent::default();
-    if let Some(former) = run.lost_cluster() {
+    if let Some(former) = run.lost_cluster().filter(|_| occasion != Occasion::BeforeRestore) {
         context.tell(Event::warning(format!(
             "the schedule is for the cluster {former}, but etcd now holds {}: it has lost its data, or is another cluster. No \
              backup is deleted. See: kubewright doctor",
@@ -154,6 +157,11 @@ impl Run<'_> {
     /// The time between two backups of the schedule.
     fn every(&self) -> Duration {
         self.policy.as_ref().map(BackupPolicy::every).unwrap_or_default()
+    }
+
+    /// Whether a backup waits on this node if the target is away. What a restore discards must never pass for the newest.
+    fn may_keep_back(&self) -> bool {
+        !self.sender.target.is_local() && self.occasion != Occasion::BeforeRestore
     }
 
     /// The UID of the schedule's cluster, if etcd holds another one.
@@ -232,7 +240,14 @@ impl Run<'_> {
         }
         if self.is_due(&folder).await? {
             let copy = self.take_with_room(&mut sent.removed).await?;
-            let (listed, proof) = sender.store(&copy).await?;
+            let stored = sender.store(&copy).await;
+            if stored.is_err() && self.occasion == Occasion::BeforeRestore && !sender.target.is_local() {
+                sender.outbox().clear()?;
+            }
+            let (listed, proof) = stored.map_err(|error| match error {
+                BackupError::Unsent { source, .. } if !self.may_keep_back() => source.into(),
+                other => other,
+            })?;
             if self.occasion == Occasion::BeforeRestore {
                 sender.mark(sender.cluster(), Mark::name(sender.now(), Finding::Discarded, copy.time)).await;
             }
