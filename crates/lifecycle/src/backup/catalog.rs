@@ -23,6 +23,11 @@ pub struct Catalog<'a> {
     pub folders: Vec<Folder>,
 }
 
+/// A backup's name without the address of its target, with which commands print it.
+fn below<'n>(destination: &Destination, name: &'n str) -> &'n str {
+    name.strip_prefix(destination.address()).and_then(|rest| rest.strip_prefix('/')).unwrap_or(name)
+}
+
 impl<'a> Catalog<'a> {
     /// Lists the folder of one cluster, or all folders; also what somebody has deleted in a bucket with versions.
     pub async fn observe(
@@ -75,13 +80,14 @@ impl<'a> Catalog<'a> {
         destination: &'a Destination,
         (name, cluster): (Option<&str>, Option<&str>),
     ) -> Result<Self, BackupError> {
-        let named = name.and_then(|name| name.split_once('/')).map(|(folder, _)| folder);
+        let named = name.and_then(|name| below(destination, name).split_once('/')).map(|(folder, _)| folder);
         Self::observe(context, destination, named.or(cluster)).await
     }
 
     /// The backup with this name, or else the newest: of `cluster` or, without one, of the only cluster at the target.
     pub async fn choose(&self, name: Option<&str>, cluster: Option<&str>) -> Result<&Copy, BackupError> {
         let (place, now) = (self.destination.address(), self.context.clock.now());
+        let name = name.map(|name| below(self.destination, name));
         match Folder::choose(&self.folders, (name, cluster), place, now) {
             Err(BackupError::NoCopy { place, name, .. }) if self.folders.is_empty() => {
                 Err(BackupError::NoCopy { place, name, elsewhere: self.target.other_places().await })

@@ -21,6 +21,11 @@ fn load(context: Context<'_>) -> Result<Directories, HostError> {
         .unwrap_or_default())
 }
 
+/// All that was noted.
+pub(super) fn all(context: Context<'_>) -> Result<Vec<PathBuf>, HostError> {
+    Ok(load(context)?.into_keys().collect())
+}
+
 /// Notes a directory.
 pub(super) fn add(context: Context<'_>, directory: &Path) -> Result<(), HostError> {
     let mut directories = load(context)?;

@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use host::FileKind;
 use jiff::Timestamp;
 use kubeadm::Context;
 use serde::{Deserialize, Serialize};
 
-use super::{BackupError, Catalog, Destination, Location, Place, Schedule, key_for, local};
+use super::{BackupError, Catalog, Destination, Location, Place, Schedule, directories, key_for, local};
 
 /// A backup in a directory of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,16 +25,24 @@ pub struct LocalBackup {
 }
 
 impl LocalBackup {
-    /// The backups of the local schedule or, without one, those in the default directory.
+    /// The backups of the local schedule or, without one, those in all directories that this node has used.
     pub(super) async fn observe(context: Context<'_>) -> Result<Vec<Self>, BackupError> {
-        let directory = local::default_directory(context);
-        let destination = match Schedule::load(context, Location::Local)? {
-            Some(schedule) => Destination::Scheduled(schedule),
-            None if context.host.info(&directory)?.is_none() => return Ok(Vec::new()),
-            None => Destination::Named(Place { to: directory.display().to_string(), ..Place::default() }),
-        };
+        if let Some(schedule) = Schedule::load(context, Location::Local)? {
+            return Self::at(context, &Destination::Scheduled(schedule)).await;
+        }
         let mut all = Vec::new();
-        for folder in Catalog::observe(context, &destination, None).await?.folders {
+        for directory in directories::all(context)?.into_iter().chain([local::default_directory(context)]) {
+            if context.host.info(&directory)?.is_some_and(|info| info.kind != FileKind::File) {
+                let place = Place { to: directory.display().to_string(), ..Place::default() };
+                all.extend(Self::at(context, &Destination::Named(place)).await?);
+            }
+        }
+        Ok(all)
+    }
+
+    async fn at(context: Context<'_>, destination: &Destination) -> Result<Vec<Self>, BackupError> {
+        let mut all = Vec::new();
+        for folder in Catalog::observe(context, destination, None).await?.folders {
             let is_own = destination.scheduled_cluster().is_none_or(|own| own == folder.cluster);
             let newest =
                 folder.newest_good(context.clock.now()).filter(|copy| is_own && !folder.is_discarded(copy));

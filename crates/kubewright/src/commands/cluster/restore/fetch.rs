@@ -84,7 +84,7 @@ pub(super) fn fetch<'a>(
             Found { name: name.into(), time: None, file: name.into(), key }
         }
         // The backups at a target have relative names, and those on a host absolute ones.
-        (_, Some(remote)) if !name.is_some_and(|name| name.starts_with('/')) => {
+        (_, Some(remote)) if !remote.is_local() && !name.is_some_and(|name| name.starts_with('/')) => {
             search.at_target(remote.settings().place, name, remains)?
         }
         _ => search.on_hosts(name)?,
