@@ -9,12 +9,13 @@ use pki::BackupKey;
 
 use crate::gitignore::ignore_secrets;
 
-/// Writes the key as `backup.key` or, if that name is taken, under its fingerprint. Returns the new file, or `None` if the key is
-/// there already. No file is overwritten.
+/// Writes the key as `backup.key` or, if that name is taken or the cluster has other keys, under its fingerprint. Returns the new
+/// file, or `None` if the key is there already. No file is overwritten.
 pub(crate) fn save_beside(
     host: &dyn Host,
     cluster_file: &Path,
     text: &Secret<String>,
+    is_only_key: bool,
 ) -> Result<Option<PathBuf>, HostError> {
     // A pipe has no directory, and a host's answer may be anything.
     let real = host.canonical(cluster_file)?.map(|real| host.info(&real)).transpose()?.flatten();
@@ -26,7 +27,7 @@ pub(crate) fn save_beside(
     if paths.iter().any(|path| read_key(host, path).is_ok_and(|key| key.has_fingerprint(&fingerprint))) {
         return Ok(None);
     }
-    for path in &paths {
+    for path in paths.iter().skip(usize::from(!is_only_key)) {
         if host.info(path)?.is_none() {
             ignore_secrets(host, cluster_file)?;
             host.write_file(&FileSpec::new(path, 0o600, text.expose().as_bytes()))?;
@@ -51,7 +52,7 @@ mod tests {
         let file = directory.path().join("cluster.yaml");
         fs::write(&file, "").unwrap();
         let save = |digit: &str| {
-            let saved = save_beside(&host, &file, &Secret::new(digit.repeat(64))).unwrap();
+            let saved = save_beside(&host, &file, &Secret::new(digit.repeat(64)), true).unwrap();
             saved.map(|path| path.file_name().unwrap().to_str().unwrap().to_owned())
         };
         assert_eq!((save("2").as_deref(), save("2")), (Some("backup.key"), None));

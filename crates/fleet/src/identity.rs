@@ -31,8 +31,8 @@ enum Edited {
 }
 
 impl FileIdentity<'_> {
-    /// Writes the hash of the CA of a member's cluster into the file, and the UID if the file has backups. Otherwise, the key of the
-    /// default backups goes beside the file.
+    /// Writes the hash of the CA of a member's cluster into the file, and the UID if the file has backups. The key that was made for
+    /// the local backups goes beside the file.
     pub fn follow(&self, fleet: &Fleet<'_>, member: &str) {
         let file = fleet.file;
         if let Some(hash) = fleet.authority(member).filter(|hash| file.ca_cert_hash.as_ref() != Some(hash)) {
@@ -41,8 +41,7 @@ impl FileIdentity<'_> {
         if let Some(uid) = file.backup.as_ref().and_then(|_| fleet.cluster_uid(member)) {
             self.keep_uid(file, &uid);
         }
-        if file.backup.is_none()
-            && file.local_backups != Some(false)
+        if file.local_backups != Some(false)
             && let Err(reason) = self.keep_backup_key(fleet, member)
         {
             self.context.tell(Event::warning(format!(
@@ -57,8 +56,8 @@ impl FileIdentity<'_> {
         let Some(text) = answer.map_err(|e| Diagnostic::of(&e))?.flatten().map(Secret::new) else {
             return Ok(());
         };
-        if let Some(path) =
-            save_beside(self.context.host, self.path, &text).map_err(|e| Diagnostic::of(&e))?
+        if let Some(path) = save_beside(self.context.host, self.path, &text, fleet.file.backup.is_none())
+            .map_err(|e| Diagnostic::of(&e))?
         {
             (self.on_note)(&format!(
                 "{} has the key of this cluster's backups; keep a copy, but not in Git",

@@ -1,13 +1,14 @@
 //! What a reset says and does about the backups that this node sends.
 
+use std::path::Path;
+
 use cluster::kube::Client;
 use tokio::time::timeout;
 
 use super::warning;
 use crate::Context;
-use crate::situation::{
-    BackupPolicy, BackupSituation, ClusterBackups, SERVER_TIMEOUT, administrator, responding_server,
-};
+use crate::situation::names::{BACKUP_KEYS, LOCAL_BACKUPS};
+use crate::situation::{BackupSituation, ClusterBackups, SERVER_TIMEOUT, administrator, responding_server};
 
 /// A node that is about to lose its schedule.
 pub(super) struct LeavingSender {
@@ -20,16 +21,28 @@ impl LeavingSender {
     /// Warns that the backups of this node end, before the user is asked. Returns `None` if it sends none.
     pub async fn announce(context: Context<'_>) -> Option<Self> {
         let BackupSituation { own, local, .. } = BackupSituation::on_host(context);
-        // Keys may have outlived their schedule. `Copies` speaks of the key that only local backups have.
-        let mut kept = BackupSituation::kept_keys(context).unwrap_or_default();
-        let is_used_by = |policy: &Option<BackupPolicy>, key: &String| {
-            policy.as_ref().is_some_and(|policy| policy.key_fingerprint.as_ref() == Some(key))
+        // Keys may have outlived their schedule. `Copies` speaks of those that were made for the cluster.
+        let is_made = |key: &String| {
+            context.host.exists(&context.state_directory.join(BACKUP_KEYS).join(format!("{key}.key")))
         };
-        kept.retain(|key| is_used_by(&own, key) || !is_used_by(&local, key));
+        let mut kept = BackupSituation::kept_keys(context).unwrap_or_default();
+        kept.retain(|key| !is_made(key));
         if !kept.is_empty() {
             let message = format!(
                 "Deleting this node's copies of the keys of backups; make sure that you have these: {}",
                 kept.join(", ")
+            );
+            context.tell(warning("kubewright:0", message).into());
+        }
+        if let Some(local) =
+            local.filter(|it| context.state_directory.join(LOCAL_BACKUPS) != Path::new(&it.to))
+        {
+            let key =
+                if local.key_fingerprint.as_ref().is_some_and(is_made) { "" } else { " --key-file KEY" };
+            let message = format!(
+                "This node stops keeping backups in {}. After a join or a restore, start them again: {}{key}",
+                local.to,
+                local.schedule_command()
             );
             context.tell(warning("kubewright:0", message).into());
         }

@@ -44,7 +44,7 @@ pub(super) fn announce(context: Context<'_>, certificates: &Path, kept_keys: &[(
     kept_keys.iter().for_each(|(keys, reason)| warn(format!("Keeping {}: {reason}", list(keys))));
     if Feature::Snapshots.is_on(context) {
         warn(if context.host.exists(&context.state_directory.join(names::SNAPSHOT_KEYS)) {
-            "This node stops saving snapshots. After a join or a restore, start them again: kubewright etcd snapshot schedule".into()
+            "This node stops saving snapshots. After a join or a restore, start them again: kubewright etcd snapshot schedule --directory DIRECTORY".into()
         } else {
             format!("Keeping the timer {}: {}", names::SNAPSHOT_TIMER, Feature::Snapshots.owns().after_reset)
         });

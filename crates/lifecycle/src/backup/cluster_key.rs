@@ -91,6 +91,8 @@ async fn agree(context: Context<'_>) -> Result<Secret<String>, BackupError> {
     }
     let own = match of_schedule(context)? {
         Some(text) => Some(text),
+        // A key that lies here may be that of a former cluster.
+        None if shared.is_some() => None,
         None => files_in(context, &context.state_directory.join(BACKUP_KEYS))?
             .first()
             .map(|file| read_key(context, file))
@@ -117,9 +119,7 @@ pub(super) async fn share(context: Context<'_>) -> Result<(), BackupError> {
 
 /// The key of this node's local schedule, if it was made for the cluster.
 pub(super) fn of_schedule(context: Context<'_>) -> Result<Option<Secret<String>>, BackupError> {
-    let is_made =
-        |schedule: &Schedule| schedule.given_key.starts_with(context.state_directory.join(BACKUP_KEYS));
-    let schedule = Schedule::load(context, Location::Local)?.filter(is_made);
+    let schedule = Schedule::load(context, Location::Local)?.filter(Schedule::has_cluster_key);
     schedule.map(|schedule| Ok(read_key(context, &schedule.key_file(context))?.1)).transpose()
 }
 

@@ -26,8 +26,8 @@ pub(super) fn all(context: Context<'_>) -> Result<Vec<PathBuf>, HostError> {
     Ok(load(context)?.into_keys().collect())
 }
 
-/// Notes a directory.
-pub(super) fn add(context: Context<'_>, directory: &Path) -> Result<(), HostError> {
+/// Notes a directory, or the file of a single backup.
+pub fn add(context: Context<'_>, directory: &Path) -> Result<(), HostError> {
     let mut directories = load(context)?;
     if directories.contains_key(directory) {
         return Ok(());

@@ -49,7 +49,14 @@ pub async fn schedule_for(
     keep: usize,
     key: Option<PathBuf>,
 ) -> Result<Schedule, BackupError> {
+    let is_key_unknown = key.is_none() && directory != default_directory(context);
     let given_key = prepare(context, directory, key).await?;
+    if is_key_unknown {
+        let (directory, key) = (directory.display(), given_key.display());
+        context.say(format!(
+            "The backups in {directory} open only with {key}. Keep a copy of it away from this node."
+        ));
+    }
     let (key, text) = read_key(context, &given_key)?;
     keep_key(context, &key, &text)?;
     let policy = BackupPolicy {

@@ -47,6 +47,7 @@ pub use before::{BackupBefore, Irreversible, before};
 pub use catalog::{Catalog, fetch};
 pub use cluster_key::{key_for, key_in};
 pub use delete::{Unwanted, delete};
+pub use directories::add as note_backup;
 pub use drill::{Drill, drill_backup, drill_file};
 pub use error::BackupError;
 pub use folder::{Copy, Folder};

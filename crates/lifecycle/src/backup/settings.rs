@@ -124,6 +124,13 @@ impl Settings {
 }
 
 impl Schedule {
+    /// Whether the key was made for the cluster, and is not one of the administrator.
+    pub(crate) fn has_cluster_key(&self) -> bool {
+        self.given_key
+            .parent()
+            .is_some_and(|directory| directory.ends_with(kubeadm::situation::names::BACKUP_KEYS))
+    }
+
     /// `None` if this node has no such schedule.
     pub fn load(context: Context<'_>, location: Location) -> Result<Option<Self>, BackupError> {
         let damaged = |path, e: serde_json::Error| BackupError::Settings { path, reason: e.to_string() };

@@ -219,6 +219,10 @@ pub(super) fn run_get(command: &Command<'_>) -> Result<(), Failure> {
         catalog.require_key(copy, &key).map_err(failed)?;
         let file = full(positionals.get(1).unwrap_or(&copy.object.name))?;
         backup::fetch(context, &catalog.target, copy, &file).await.map_err(failed)?;
+        if Location::of(destination.address()) == Location::Local && destination.schedule().is_some() {
+            // Otherwise, a reset would delete what may be the only key to this file.
+            backup::note_backup(context, &file).map_err(|e| Failure::of(&e))?;
+        }
         let verified = verify(context, &file, Some(&key_file)).await.map_err(|e| Failure::of(&e))?;
         Ok::<_, Failure>((copy.object.clone(), file, verified.snapshot.contents.revision))
     })??;

@@ -40,11 +40,12 @@ fn data_loss(look: &Look<'_>) -> Vec<Fault> {
     let (policy, backup) = (&copies.schedule.policy, last_backup.as_deref().unwrap_or("unknown"));
     let message =
         format!("the cluster has lost its data, or was recreated; the last good backup is {backup}");
+    let key = if policy.is_local() && !copies.schedule.has_cluster_key() { " --key-file KEY" } else { "" };
     let steps = [
         with_blanks(Step::decision("to restore it"), restore_command),
         with_blanks(
             Step::alternative("to keep the new cluster instead"),
-            format!("{} --new-cluster", policy.schedule_command()),
+            format!("{}{key} --new-cluster", policy.schedule_command()),
         ),
     ];
     let seen = format!(
