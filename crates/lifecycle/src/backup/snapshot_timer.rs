@@ -18,13 +18,15 @@ struct SnapshotTimer {
 }
 
 impl SnapshotTimer {
+    /// A timer that was edited counts as none. It stays the administrator's, and its command takes backups too.
     fn load(context: Context<'_>) -> Result<Option<Self>, BackupError> {
         let path = |kind: &str| Path::new(unit::DIRECTORY).join(format!("{SNAPSHOT_TIMER}.{kind}"));
         let read = |kind| context.host.read(&path(kind));
         let (Some(service), Some(timer)) = (read("service")?, read("timer")?) else { return Ok(None) };
+        // Drop-ins would be lost.
+        let has_drop_ins = ["service.d", "timer.d"].iter().any(|kind| context.host.exists(&path(kind)));
         let parsed = Self::parse(&String::from_utf8_lossy(&service), &String::from_utf8_lossy(&timer));
-        let reason = "it or its timer was edited, so it cannot be converted into a schedule of backups";
-        parsed.map(Some).ok_or_else(|| BackupError::Settings { path: path("service"), reason: reason.into() })
+        Ok(parsed.filter(|_| !has_drop_ins))
     }
 
     fn parse(service: &str, timer: &str) -> Option<Self> {

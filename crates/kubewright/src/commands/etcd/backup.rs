@@ -100,12 +100,12 @@ pub(super) fn run_send(command: &Command<'_>) -> Result<(), Failure> {
     let (context, occasion) = (command.context, occasion(command)?);
     let converted = wait(backup::convert_snapshot_timer(context))?.map_err(failed);
     let mut destinations = vec![destination(command)];
-    // The timer serves both schedules, and the failure of one must not stop the other.
+    // The timer serves both schedules, and the failure of one must not stop the other. A directory comes last, because it may hang.
     if occasion == Occasion::Timer
         && !destinations.iter().flatten().any(|it| Location::of(it.address()) == Location::Local)
     {
         let local = Schedule::load(context, Location::Local).map_err(failed).transpose();
-        destinations.splice(..0, local.map(|schedule| schedule.map(Destination::Scheduled)));
+        destinations.extend(local.map(|schedule| schedule.map(Destination::Scheduled)));
     }
     let (mut text, mut all, mut failure) = (String::new(), Sent::default(), converted.err());
     for destination in destinations {
