@@ -253,7 +253,7 @@ fn question(
     let dropped = dropped.map(|key| key.to_string()).collect::<Vec<_>>().join(", ");
     if !dropped.is_empty() {
         lines.push(format!(
-            "Then {dropped} will be removed from all control-plane nodes. Earlier etcd snapshots can be restored only if they were saved with --with-pki."
+            "Then {dropped} will be removed from all API servers. The nodes keep a copy that only root can read, to restore earlier etcd snapshots."
         ));
     }
     lines.extend(target.key().encrypts().then(|| {

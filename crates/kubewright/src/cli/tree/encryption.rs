@@ -95,8 +95,8 @@ that the last run has named, or run it on all other control-plane nodes at the s
         );
 
 const ROTATE: Command = Command::run(Task::Encryption(Encryption::Rotate), "rotate", "Replace the key", &[&[YES], LIMITS, EVENT_OUTPUT]).long(
-    r#"Generates a new key, rewrites all stored objects with it, and drops the old key. No API server restarts. Afterwards, earlier etcd
-snapshots can be restored only if they were saved with --with-pki.
+    r#"Generates a new key, rewrites all stored objects with it, and drops the old key. No API server restarts. The nodes keep a copy of the
+old key, with which they restore earlier etcd snapshots.
 
 With a KMS, rotate the key in the KMS first. This command then rewrites the objects that need an earlier key."#,
 );
