@@ -26,6 +26,7 @@ use crate::Context;
 use crate::actions::act::Executor;
 use crate::actions::error::ChangeError;
 use crate::actions::host::change::HostChange;
+use crate::actions::kubelet::registration;
 use crate::change::{Change, Run};
 use crate::config::selection::Selection;
 use crate::control_plane::artifacts::Artifacts;
@@ -96,7 +97,14 @@ impl Init<'_> {
         let marking = plan.steps.iter().position(|step| step.phase == MARKING_PHASE);
         let (start, rest) = plan.steps.split_at(marking.unwrap_or(plan.steps.len()));
         let part = |steps: &[Step<Change>]| Plan { operation: plan.operation, steps: steps.to_vec() };
+        let began = self.context.clock.now();
         self.carry_out_whole(run, executor, &part(start), artifacts).await?;
+        if marking.is_some() {
+            // Until the kubelet has reported, the restored Node describes the lost machine.
+            let (name, timeout) =
+                (&self.config.node_registration.name, self.config.timeouts.kubernetes_api_call);
+            registration::wait(self.context, name, began, timeout).await.map_err(failed)?;
+        }
 
         let mut rest = part(rest);
         // The administrator may have removed the taint, and the workloads of a single node depend on that.
