@@ -22,7 +22,7 @@ use crate::etcd::snapshot::{Kept, NODE_LINKS};
 pub(super) struct NodeFiles {
     /// What arguments of the control plane name outside its saved volumes.
     read_by_components: Vec<SavedFile>,
-    /// The administrator's own static Pods and other files in `/etc/kubernetes`.
+    /// The administrator's own static Pods, their configuration, and other files in `/etc/kubernetes`.
     of_administrator: Vec<SavedFile>,
     /// The links in `/etc/kubernetes`, each with its target.
     links: BTreeMap<PathBuf, PathBuf>,
@@ -37,6 +37,9 @@ impl NodeFiles {
                 |it: &Manifest| file_arguments(it).any(|(_, file)| it.on_host(file).as_deref() == Some(path));
             manifests.iter().any(names)
         };
+        let static_pods =
+            backup.node_files.iter().filter(|file| file.path_on_node().starts_with(MANIFESTS_DIR));
+        let mounted = Vec::from_iter(static_pods.flat_map(Kept::mounted_configuration));
         let (layout, mut chosen) = (NodeLayout::observe(host), Self::default());
         for kept in &backup.node_files {
             let file = SavedFile { path: kept.path_on_node(), ..kept.saved() };
@@ -48,6 +51,8 @@ impl NodeFiles {
                 chosen.read_by_components.push(file);
             } else if file.path.starts_with(MANIFESTS_DIR) {
                 chosen.of_administrator.extend(moved_static_pod(file, moves));
+            } else if mounted.iter().any(|path| file.path.starts_with(path)) {
+                chosen.of_administrator.push(moved(file, moves));
             } else if file.path.starts_with(KUBERNETES_DIR) {
                 chosen.of_administrator.push(file);
             }
@@ -80,10 +85,17 @@ impl NodeFiles {
 
 /// Returns `None` for a second manifest of a component, which would compete with the restored one.
 fn moved_static_pod(file: SavedFile, moves: &AddressMoves) -> Option<SavedFile> {
-    let text = Secret::new(moves.apply(std::str::from_utf8(file.content.expose()).ok()?));
-    let pod = yaml::parse(text.expose()).ok()?.root.to_json();
+    let pod = yaml::parse(std::str::from_utf8(file.content.expose()).ok()?).ok()?.root.to_json();
     let is_component = Component::ALL.iter().any(|it| pod["metadata"]["name"] == it.name());
-    (!is_component).then(|| SavedFile { content: Secret::new(text.expose().clone().into_bytes()), ..file })
+    (!is_component).then(|| moved(file, moves))
+}
+
+/// Gives a text the new host's address.
+fn moved(file: SavedFile, moves: &AddressMoves) -> SavedFile {
+    match std::str::from_utf8(file.content.expose()) {
+        Ok(text) => SavedFile { content: Secret::new(moves.apply(text).into_bytes()), ..file },
+        Err(_) => file,
+    }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use cluster::artifacts::layout::KUBERNETES_DIR;
+use cluster::artifacts::layout::{KUBERNETES_DIR, MANIFESTS_DIR};
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::snapshot::archive::SavedFile;
 use host::{FileKind, Observe, Secret};
@@ -42,6 +42,19 @@ impl Kept {
         let FoundFile { path, real_path, info } = found;
         let content = host.read(&real_path)?.ok_or_else(|| SealError::Missing { path: path.clone() })?;
         Ok(Self { path, mode: info.mode, content: STANDARD.encode(Secret::new(content).expose()) })
+    }
+
+    fn of_node(host: &dyn Observe, found: FoundFile) -> Result<Self, SealError> {
+        let path = Path::new(NODE_FILES).join(found.path.strip_prefix("/").unwrap_or(&found.path));
+        Self::read(host, FoundFile { path, ..found })
+    }
+
+    /// If this is the manifest of a static Pod, what that mounts below `/etc`, such as the configuration of haproxy.
+    pub fn mounted_configuration(&self) -> Vec<PathBuf> {
+        let pod = yaml::parse(&String::from_utf8_lossy(self.content().expose())).map(|it| it.root.to_json());
+        let volumes = pod.iter().filter_map(|pod| pod["spec"]["volumes"].as_array()).flatten();
+        let paths = volumes.filter_map(|volume| volume["hostPath"]["path"].as_str()).map(PathBuf::from);
+        paths.filter(|path| path.parent().is_some_and(|parent| parent.starts_with("/etc"))).collect()
     }
 
     /// Reads a file, or all files below a directory.
@@ -176,8 +189,16 @@ pub(super) fn node_files(host: &dyn Observe, saved: &[Kept]) -> Result<Vec<Kept>
                 continue;
             }
             for found in search.found.into_iter().filter(|found| known.insert(found.path.clone())) {
-                let path = Path::new(NODE_FILES).join(found.path.strip_prefix("/").unwrap_or(&found.path));
-                kept.push(Kept::read(host, FoundFile { path, ..found })?);
+                kept.push(Kept::of_node(host, found)?);
+            }
+        }
+    }
+    let static_pods = kept.iter().filter(|file| file.path_on_node().starts_with(MANIFESTS_DIR));
+    for path in Vec::from_iter(static_pods.flat_map(Kept::mounted_configuration)) {
+        let search = FileSearch::of(host, &path, VOLUME_LIMIT, SearchScope::NotOfMachines)?;
+        if !search.is_too_large() {
+            for found in search.found.into_iter().filter(|found| known.insert(found.path.clone())) {
+                kept.push(Kept::of_node(host, found)?);
             }
         }
     }
