@@ -15,7 +15,7 @@ use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, HostSpec, Role};
 use crate::plan::{Action, Step};
 
-/// Returns how the endpoint changes. Refuses one that is the address of a lost node, because it would lead nowhere.
+/// Returns how the endpoint changes. Refuses one that is the address or the name of a lost node, because it would lead nowhere.
 pub(super) fn decide(
     file: &ClusterFile,
     remains: &Remains,
@@ -35,8 +35,9 @@ pub(super) fn decide(
             && !facts.has_address(address)
             && !facts.addresses.of_host.contains(&address)
     };
+    let resolved = &remains.endpoint_addresses;
     if let Some(Ok((host, named_port))) = named.as_deref().map(parse_host_port)
-        && host.parse().is_ok_and(is_lost)
+        && (host.parse().is_ok_and(is_lost) || !resolved.is_empty() && resolved.iter().copied().all(is_lost))
     {
         let own = at_founder(if named_port.is_empty() { &port } else { &named_port });
         let reason = format!(
@@ -44,8 +45,13 @@ pub(super) fn decide(
             named.unwrap_or_default(),
             founder.name
         );
+        let other_way = if host.parse::<IpAddr>().is_ok() {
+            String::new()
+        } else {
+            format!("let {host} lead to {}, or ", founder.name)
+        };
         let help = format!(
-            "give the file this line, and run the command again. kube-proxy and the surviving workers then follow:\n  endpoint: \"{}\"",
+            "{other_way}give the file this line, and run the command again. kube-proxy and the surviving workers then follow:\n  endpoint: \"{}\"",
             own.as_deref().unwrap_or("ADDRESS")
         );
         return Err(refused(Code("cluster.unfit"), reason, help));

@@ -1,8 +1,9 @@
 //! Observes and locks the hosts of a restore, and plans their steps.
 
+use cluster::api::endpoint::parse_host_port;
 use host::parallel::in_parallel;
 use lifecycle::agent::reach::{Port, Protocol, Reach, Target};
-use lifecycle::agent::requests::ProbeTargets;
+use lifecycle::agent::requests::{ProbeTargets, ResolveName};
 use lifecycle::backup::Inventory;
 use lifecycle::backup::requests::ListWaitingBackups;
 use lifecycle::etcd::requests::ObserveSurvivor;
@@ -73,6 +74,12 @@ impl Restore<'_> {
             Ok(backups.into_iter().map(|backup| ((*host).to_owned(), backup)).collect::<Vec<_>>())
         });
         remains.waiting = all(waiting)?.concat();
+        if remains.nodes(self.nodes.file, Role::ControlPlane).next().is_none()
+            && let Some((host, endpoint)) = senders.first().zip(self.nodes.file.endpoint_address())
+            && let Ok((name, _)) = parse_host_port(&endpoint)
+        {
+            remains.endpoint_addresses = self.connection(host)?.query(&ResolveName(name))?;
+        }
         Ok(remains)
     }
 

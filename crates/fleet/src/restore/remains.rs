@@ -1,6 +1,7 @@
 //! What is left of a cluster, and of earlier attempts to restore it.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::backup::WaitingBackup;
@@ -22,6 +23,8 @@ pub struct Remains {
     pub members: Vec<(String, Survivor)>,
     /// The backups that have not reached the target, each with its host.
     pub waiting: Vec<(String, WaitingBackup)>,
+    /// Where the endpoint of the file leads, if no control-plane node is left.
+    pub endpoint_addresses: Vec<IpAddr>,
 }
 
 /// An interrupted run whose data stays.

@@ -262,6 +262,20 @@ impl Request for ProbeTargets {
     }
 }
 
+/// Looks a name up as the host's programs would. An unknown name has no addresses.
+#[derive(Serialize, Deserialize)]
+pub struct ResolveName(pub String);
+
+impl Request for ResolveName {
+    type Answer = Vec<IpAddr>;
+    const NAME: &str = "resolveName";
+    const DOING: &str = "looking up a name";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(agent.context.host.resolve(&self.0).unwrap_or_default())
+    }
+}
+
 /// Makes way for an upload, and refuses it if the file does not fit.
 #[derive(Serialize, Deserialize)]
 pub struct PrepareUpload {

@@ -31,7 +31,9 @@ fn followers(case: &Case) -> (Option<String>, Vec<String>) {
 
 #[test]
 fn the_address_of_the_lost_node_is_refused_with_the_line_for_the_file() {
-    for case in [moved(LOST, Some(LOST)), moved(LOST, None), moved("", Some("10.0.0.0"))] {
+    let mut named = moved("cp1:6443", Some("cp1:6443"));
+    named.remains.endpoint_addresses = vec![[10, 0, 0, 0].into()];
+    for case in [moved(LOST, Some(LOST)), moved(LOST, None), moved("", Some("10.0.0.0")), named] {
         let seen = Observation { remains: &case.remains, backup: Some(&case.backup), elsewhere: &[] };
         let help = decide(&case.file, seen, &case.wish).unwrap_err().help().unwrap();
         assert!(help.ends_with(&format!("\n  endpoint: \"{NEW}\"")), "{help}");
