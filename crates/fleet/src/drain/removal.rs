@@ -44,11 +44,13 @@ impl Fleet<'_> {
 
     /// Takes away what the cluster file has given a host beyond its node.
     fn release(&self, site: Site<'_>) -> Result<(), FleetError> {
+        let repository = self.file.packages.as_ref().and_then(|packages| packages.address());
         let request = ForgetPasswords {
             of_registries: self.file.registries.is_some(),
             of_proxy: self.file.http_proxy.is_some(),
+            of_repository: repository.is_some_and(|it| it.is_ok_and(|it| it.login.is_some())),
         };
-        if request.of_registries || request.of_proxy {
+        if request.of_registries || request.of_proxy || request.of_repository {
             site.connection.query(&request)?;
         }
         self.stop_proxy(site)

@@ -1,7 +1,10 @@
 //! Removes the settings with passwords from a prepared host. Settings without one stay until `node unprepare`.
 
+use std::path::Path;
+
 use cluster::api::http_proxy::HttpProxySetting;
 use host::Secret;
+use host::packages::PackageManager;
 use kubeadm::Context;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::context::http_proxy::stored;
@@ -9,6 +12,7 @@ use kubeadm::context::http_proxy::stored;
 use super::earlier::Earlier;
 use super::http_proxy;
 use super::registries::{self, HOSTS};
+use super::repository::{APT_LOGIN, list_path};
 
 /// Removes the files with a login that Kubewright has written for containerd, which reads them for each pull.
 pub(crate) fn forget_registries(context: Context<'_>) -> Result<(), PrepareError> {
@@ -23,6 +27,17 @@ pub(crate) fn forget_registries(context: Context<'_>) -> Result<(), PrepareError
                 host.remove_file(&path)?;
             }
         }
+    }
+    Ok(())
+}
+
+/// Removes the login for the repository of packages, and the repository, which would fail every update without it.
+pub(crate) fn forget_repository(context: Context<'_>) -> Result<(), PrepareError> {
+    let host = context.host;
+    let Some(earlier) = Earlier::load(host, context.state_directory)? else { return Ok(()) };
+    let lists = [PackageManager::Apt, PackageManager::Zypper, PackageManager::Dnf].map(list_path);
+    for path in lists.into_iter().chain([APT_LOGIN]).map(Path::new).filter(|path| earlier.has_written(path)) {
+        host.remove_file(path)?;
     }
     Ok(())
 }

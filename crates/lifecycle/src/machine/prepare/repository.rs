@@ -8,7 +8,7 @@ use kubeadm::observed::packages::EXCLUDED;
 pub const PUBLISHED: &str = "https://pkgs.k8s.io/core:/stable:";
 pub(super) const APT_LIST: &str = "/etc/apt/sources.list.d/kubernetes.list";
 /// apt takes the first login that fits, so this file comes before those for a whole server.
-const APT_LOGIN: &str = "/etc/apt/auth.conf.d/00-kubewright-kubernetes.conf";
+pub(super) const APT_LOGIN: &str = "/etc/apt/auth.conf.d/00-kubewright-kubernetes.conf";
 /// The path of the repository key on rpm-based distributions.
 pub(super) const RPM_KEY: &str = "/etc/pki/rpm-gpg/RPM-GPG-KEY-kubernetes";
 

@@ -76,16 +76,20 @@ impl Request for SetRegistries {
 pub struct ForgetPasswords {
     pub of_registries: bool,
     pub of_proxy: bool,
+    pub of_repository: bool,
 }
 
 impl Request for ForgetPasswords {
     type Answer = ();
     const NAME: &str = "forgetPasswords";
-    const DOING: &str = "removing the passwords of the registries and the HTTP proxy";
+    const DOING: &str = "removing the passwords of the registries, the repository and the HTTP proxy";
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         if self.of_registries {
             passwords::forget_registries(agent.context)?;
+        }
+        if self.of_repository {
+            passwords::forget_repository(agent.context)?;
         }
         if self.of_proxy {
             passwords::forget_proxy(agent.context).await?;
