@@ -206,6 +206,9 @@ fn choose_node_files(
             chosen.add(restored::api_server_certificate(context), file);
         }
     }
+    if moves.is_empty() && backup.file(&directory.join("ca.key")).is_none() {
+        chosen.add_credentials(context.host, backup);
+    }
     chosen
 }
 

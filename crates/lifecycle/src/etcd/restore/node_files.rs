@@ -60,6 +60,17 @@ impl NodeFiles {
         chosen
     }
 
+    /// Adds the kubeconfigs and the kubelet's certificate, which only an external CA could issue again.
+    pub fn add_credentials(&mut self, host: &dyn Observe, backup: &BackupContents<'_>) {
+        let layout = NodeLayout::observe(host);
+        for kept in &backup.node_files {
+            let path = kept.path_on_node();
+            if matches!(layout.role_of(&path), FileRole::Kubeconfig(_) | FileRole::KubeletCertificate) {
+                self.add(path, kept);
+            }
+        }
+    }
+
     /// Adds a file that the control plane reads.
     pub fn add(&mut self, path: PathBuf, kept: &Kept) {
         self.read_by_components.push(SavedFile { path, ..kept.saved() });
