@@ -75,6 +75,11 @@ hosts:
 - {name: cp1, role: control-plane, ssh: {address: 10.0.0.1}}
 END
 }
+# The same for three control-plane nodes, on the machines of their names.
+file_for_three_nodes() {
+    file_for_one_node; for node in cp2 cp3; do echo "- {name: $node, role: control-plane, ssh: {address: 10.0.0.1}}"; done >>cluster.yaml
+    place cp1=cp1 cp2=cp2 cp3=cp3
+}
 # kill_restore_when MACHINE SCRIPT [FLAGS]: starts a forced `cluster restore`, and kills it as soon as the script succeeds there.
 kill_restore_when() {
     kubewright cluster restore cluster.yaml --yes --force "${@:3}" &
