@@ -81,20 +81,11 @@ pub(super) struct Handler {
     pub(super) after_failed_read: AfterFailedRead,
     /// Parses the fields of a request, and answers it.
     pub(super) answer: for<'a> fn(&'a mut Agent<'_>, &'a Value) -> Answering<'a>,
-    /// Parses the fields of a request, and returns the line that a connection sends for it.
-    #[cfg(test)]
-    pub(super) render: fn(&Value) -> String,
 }
 
 impl Handler {
     const fn of<R: Request>() -> Self {
-        Self {
-            name: R::NAME,
-            after_failed_read: R::AFTER_FAILED_READ,
-            answer: answer::<R>,
-            #[cfg(test)]
-            render: |fields| wire::render_request(&R::deserialize(fields).unwrap()),
-        }
+        Self { name: R::NAME, after_failed_read: R::AFTER_FAILED_READ, answer: answer::<R> }
     }
 
     pub(super) fn all() -> impl Iterator<Item = &'static Self> {

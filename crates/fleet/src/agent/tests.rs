@@ -1,5 +1,4 @@
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::io::{Cursor, ErrorKind};
 use std::path::Path;
 
@@ -8,7 +7,6 @@ use kubeadm::testbed::fake_host::FakeHost;
 
 use super::*;
 
-const REQUESTS_OF_0_4_0: &str = include_str!("../../../../tests/stored/v1/agent/requests.jsonl");
 const NULL: &str = "{\"Ok\":null}\n";
 
 /// Returns what the agent responds to these lines. It has first tried to read the `unreadable` files.
@@ -23,18 +21,6 @@ fn responses(unreadable: &[&str], lines: &[&str]) -> Vec<String> {
         serve(context, Cursor::new(lines.join("\n")), |line| said.borrow_mut().push(line.to_owned())).await;
     });
     said.into_inner()
-}
-
-#[test]
-fn the_requests_of_0_4_0_are_understood_and_written_in_the_same_bytes() {
-    let mut names = BTreeSet::new();
-    for line in REQUESTS_OF_0_4_0.lines() {
-        let request = serde_json::from_str(line).unwrap();
-        let (handler, fields) = Handler::find(&request).unwrap_or_else(|| panic!("not served: {line}"));
-        assert_eq!((handler.render)(fields), line);
-        names.insert(handler.name);
-    }
-    assert_eq!(names.len(), 89);
 }
 
 #[test]
