@@ -1,4 +1,4 @@
-//! The local backups of the control-plane hosts, and the backup before a step that cannot be taken back.
+//! The local backups of the control-plane hosts, and the backup before an irreversible step.
 
 use std::path::Path;
 

@@ -476,11 +476,9 @@ fn a_plan_accepts_what_an_import_has_written() {
     fs::write(stage.path("a/k0sctl.yaml"), file).unwrap();
     let said = stage.succeeds("a", "cluster init --from-k0sctl k0sctl.yaml c.yaml");
     assert!(said.contains("only the hosts are imported"), "{said}");
-    // Only the bundle that the file names is still to be created.
-    let output = stage.run("a", "cluster plan c.yaml");
-    let said = text(&output);
-    assert_eq!(output.status.code(), Some(9), "{said}");
-    assert!(said.contains("create the cluster") && said.contains("bundle cannot be installed"), "{said}");
+    // The host is prepared, so it does not need the bundle that the file names.
+    let said = stage.succeeds("a", "cluster plan c.yaml");
+    assert!(said.contains("create the cluster") && said.contains("bundle is not compared"), "{said}");
     // A value that no import writes is rejected with help.
     stage.describe("- {name: cp1, role: control-plane, ssh: {address: 10.0.0.1}}\nnetwork: cilium@v1.2.0\n");
     stage.refuses("a", "cluster plan c.yaml", "install other versions as a chart");

@@ -1,4 +1,4 @@
-//! The backup that comes before a step that cannot be taken back.
+//! The backup that comes before an irreversible step.
 
 use std::pin::Pin;
 

@@ -87,6 +87,9 @@ ignorePreflightErrors: []
 # Timers on the control-plane nodes renew certificates before they expire, and approve those of kubelets.
 renewCertificates: true
 
+# Each control-plane node keeps its five newest backups, one from every twelve hours.
+localBackups: true
+
 # The settings of `init --hardened`.
 hardened: false
 

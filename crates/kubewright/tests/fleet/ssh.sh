@@ -119,8 +119,8 @@ while read -r question; do
         if [ -e "$host/volume" ]; then echo "{\"Ok\":{\"findings\":[$finding]}}"; else echo '{"Ok":{}}'; fi
         continue
         ;;
-    '"situation"' | '{"nodeService"'*) echo '{"Ok":{}}'; continue ;;
-    '"renewUnits"') echo '{"Ok":null}'; continue ;;
+    '"situation"' | '{"nodeService"'* | '{"features"'*) echo '{"Ok":{}}'; continue ;;
+    '"renewUnits"' | '"backupKey"') echo '{"Ok":null}'; continue ;;
     '"nodes"')
         if [ -e "$host/mute" ]; then
             echo '{"Err":{"reason":"the API server does not respond","help":null}}'

@@ -1,4 +1,4 @@
-//! The backup that comes before each step that cannot be taken back.
+//! The backup that comes before each irreversible step.
 
 use host::diagnostic::ExitStatus;
 use host::{Code, Diagnostic, HostError};
@@ -14,7 +14,7 @@ use super::proof::Flaw;
 use super::sender::has_leader;
 use super::{BackupError, Destination, Location, Occasion, Ownership, Schedule, local, send, snapshot_timer};
 
-/// A step that cannot be taken back.
+/// An irreversible step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Irreversible {
     /// An upgrade of the control plane.

@@ -23,7 +23,7 @@ pub fn default_directory(context: Context<'_>) -> PathBuf {
 
 /// Whether the administrator has turned local backups off on this node.
 pub fn are_off(context: Context<'_>) -> Result<bool, HostError> {
-    Ok(context.host.info(&Note::LocalBackupsOff.of(context).path())?.is_some())
+    Ok(context.host.read(&Note::LocalBackupsOff.of(context).path())?.is_some())
 }
 
 /// Creates a directory for backups, and returns the file with their key: the user's, or else the one that is made for the cluster.

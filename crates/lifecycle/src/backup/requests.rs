@@ -67,7 +67,7 @@ impl Request for ReadBackupKey {
     }
 }
 
-/// Takes the backup before a step that cannot be taken back.
+/// Takes the backup before an irreversible step.
 #[derive(Serialize, Deserialize)]
 pub struct TakeBackupBefore(pub Irreversible);
 

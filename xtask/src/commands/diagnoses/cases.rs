@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     /// Lower this number whenever a test begins to follow the advice of a code. Never raise it: write the test.
-    const UNTESTED: usize = 51;
+    const UNTESTED: usize = 48;
 
     #[derive(Deserialize)]
     struct Coverage {

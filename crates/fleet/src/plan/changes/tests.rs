@@ -247,7 +247,7 @@ fn a_node_is_drained_for_programs_alone() {
     check(&file("", ""), &seen, &["drain the node; replace /bin/runc"]);
     own(&mut seen).bundle =
         BundleChanges { unexplained: vec!["/bin/runc".into()], ..BundleChanges::default() };
-    check(&file("bundle: b", ""), &seen, &["bundle is not compared", "bundle differs in /bin/runc"]);
+    check(&file("bundle: b", ""), &seen, &["bundle differs in /bin/runc", "bundle is not compared"]);
 }
 
 #[test]

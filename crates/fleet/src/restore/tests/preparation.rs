@@ -24,6 +24,7 @@ fn play(case: &Case, failing: &'static str) -> (Vec<String>, bool) {
         match call.name().as_str() {
             _ if name == failing => Err("it fails".to_owned()),
             "facts" => Ok(json!(HostFacts::default())),
+            "backupBefore" => Ok(json!(lifecycle::backup::BackupBefore::default())),
             _ => Ok(Value::Null),
         }
     };
@@ -64,6 +65,7 @@ fn no_member_is_halted_before_the_backup_is_uploaded_and_verified() {
     let (calls, has_succeeded) = play(&Case::working(3), "");
     let last = |name: &str| calls.iter().rposition(|call| call == name).unwrap();
     let order = [
+        "cp1 backupBefore",
         "cp1 checkRestoreDuty restore",
         "cp1 upload copy.tar.age",
         "cp1 verifyUploadedBackup",
@@ -71,7 +73,7 @@ fn no_member_is_halted_before_the_backup_is_uploaded_and_verified() {
         "cp1 recordRestore",
     ]
     .map(last);
-    assert!(has_succeeded && order.is_sorted() && order[3] < last("cp2 member"), "{calls:?}");
+    assert!(has_succeeded && order.is_sorted() && order[4] < last("cp2 member"), "{calls:?}");
 }
 
 #[test]
@@ -79,6 +81,7 @@ fn a_failure_in_the_preparation_stops_nothing_and_leaves_no_file() {
     for failing in [
         "cp1 checkRestoreDuty restore",
         "cp3 checkRestoreDuty rejoin",
+        "cp1 backupBefore",
         "cp1 upload copy.tar.age",
         "cp1 upload copy.key",
         "cp1 verifyUploadedBackup",
@@ -87,7 +90,11 @@ fn a_failure_in_the_preparation_stops_nothing_and_leaves_no_file() {
         let (calls, has_succeeded) = play(&Case::working(3), failing);
         let has = |word: &str| calls.iter().any(|call| call.contains(word));
         assert!(!has_succeeded && !has("member") && !has("recordRestore"), "{failing}: {calls:?}");
-        assert_eq!(has("upload copy"), !failing.contains("checkRestoreDuty"), "{failing}: {calls:?}");
+        assert_eq!(
+            has("upload copy"),
+            !failing.contains("checkRestoreDuty") && !failing.contains("backupBefore"),
+            "{failing}: {calls:?}"
+        );
         assert!(calls.iter().rev().take(3).all(|call| call.ends_with("removeUploadedBackup")), "{calls:?}");
     }
 }

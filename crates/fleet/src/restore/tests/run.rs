@@ -37,6 +37,7 @@ fn play(case: &Case, report: impl Fn(&str) -> Result<Value, String> + Send + Syn
             facts.restore.has_borrowed_keys = report("cp1 reconcile").is_err_and(|it| it == DENIED);
             Ok(json!(facts))
         }
+        _ if call.name() == "backupBefore" => Ok(json!(lifecycle::backup::BackupBefore::default())),
         _ if call.name() == "forgetLost" => Ok(json!(["former-cp"])),
         Call::Request(request) if request.to_string().contains("isCleaned") => {
             noted.lock().unwrap().1 = request.clone();
