@@ -32,7 +32,8 @@ const PATCHED: [(&str, Phase); 4] = [
 ];
 /// The fields that survive a rewrite: restricted file permissions, and the number of DNS replicas.
 const KEPT: [&str; 2] = ["permissions", "spec.replicas"];
-/// The ends of the fields with sizes of CoreDNS and kube-proxy. The phases of `upgrade` keep them.
+/// The ends of the fields with sizes of CoreDNS and kube-proxy. The phases of `upgrade` keep them, and what was set in
+/// their Pod templates.
 const SIZES: [&str; 6] =
     ["].resources", ".limits", ".requests", ".cpu", ".memory", ".rollingUpdate.maxUnavailable"];
 
@@ -65,7 +66,9 @@ pub fn is_lost_with_upgrades(edit: &Edit) -> bool {
 fn overwrites(step: &Step, host: &str, edit: &Edit) -> bool {
     let field = edit.field.as_deref().unwrap_or_default();
     let is_size = !edit.is_of_host() && SIZES.iter().any(|end| field.ends_with(*end));
-    let is_kept = KEPT.contains(&field) || (is_size && step.action != ConfigureCluster);
+    let is_set_in_pod =
+        field.starts_with("spec.template.") && !field.ends_with(".image") && edit.to.is_some();
+    let is_kept = KEPT.contains(&field) || ((is_size || is_set_in_pod) && step.action != ConfigureCluster);
     let is_there = step.host == host || !edit.is_of_host();
     !is_kept && is_there && rewrites(step, &edit.place)
 }
@@ -128,6 +131,7 @@ mod tests {
         };
         assert!(!is_lost("spec.template.spec.containers[coredns].resources.limits.memory"));
         assert!(!is_lost("spec.strategy.rollingUpdate.maxUnavailable"));
+        assert!(!is_lost("spec.template.spec.nodeSelector.zone"));
         assert!(is_lost("spec.template.spec.containers[coredns].image"));
     }
 

@@ -405,9 +405,9 @@ pub enum Difference {
     /// - kubewright: on a tenth of the nodes at once
     /// - why: a thousand nodes would take more than an hour
     ReplacesManyProxies,
-    /// - kubeadm: resets the resources and `maxUnavailable` of CoreDNS and kube-proxy
-    /// - kubewright: keeps requests and limits for CPU and memory, and `maxUnavailable`, unless a patch sets them
-    /// - why: a large cluster needs more than the stock values
+    /// - kubeadm: resets the resources, `maxUnavailable` and all manual edits of CoreDNS and kube-proxy
+    /// - kubewright: keeps these sizes, and what others have set in the Pod template except the image, unless a patch sets them
+    /// - why: a large cluster needs more than the stock values, and an upgrade must not undo what was set on purpose
     KeepsAddonSizes,
     /// - kubeadm: creates kube-proxy, CoreDNS and the anonymous access to `cluster-info` again, and points kube-proxy to the endpoint
     /// - kubewright: leaves out what was removed, and lets kube-proxy keep a load balancer on its node

@@ -10,9 +10,10 @@ use cluster::artifacts::patches::{PatchTarget, Patches};
 use cluster::kube::{ApiError, Client, ObjectPath};
 use serde_json::Value;
 
+use super::kept_fields;
 use crate::control_plane::artifacts::Artifacts;
 
-/// Gives the rendered add-ons the sizes that somebody has chosen for the running ones.
+/// Gives the rendered add-ons the sizes and other fields that somebody has chosen for the running ones.
 pub(super) async fn keep(
     client: &Client,
     config: &InitConfiguration,
@@ -40,6 +41,7 @@ pub(super) async fn keep(
             let patch =
                 |document: &Value| patches.apply(target, document).ok().map(|patched| patched.document);
             carry_over(&running, stock, &patch, &mut object.document);
+            kept_fields::carry_over(&running, &stock.document, &mut object.document);
         }
     }
     Ok(())

@@ -23,6 +23,7 @@ pub(crate) mod guard;
 mod health;
 mod interrupted;
 pub mod kept_copies;
+mod kept_fields;
 mod kept_sizes;
 mod kubelet_files;
 mod kubelet_settings;
