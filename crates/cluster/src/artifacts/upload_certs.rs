@@ -32,6 +32,7 @@ const LIFETIME: Duration = Duration::from_secs(2 * 60 * 60);
 const CERTIFICATES: [&str; 6] =
     ["ca.crt", "ca.key", "front-proxy-ca.crt", "front-proxy-ca.key", "sa.pub", "sa.key"];
 const ETCD_CERTIFICATES: [&str; 2] = ["etcd/ca.crt", "etcd/ca.key"];
+const EXTERNAL_ETCD_CA: &str = "external-etcd-ca.crt";
 
 /// A file that is uploaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +52,7 @@ pub fn transfers(cluster: &ClusterConfiguration) -> Vec<Transfer> {
         Etcd::Local(_) => transfers.extend(ETCD_CERTIFICATES.iter().map(certificate)),
         Etcd::External(etcd) => {
             let files = [
-                ("external-etcd-ca.crt", &etcd.ca_file),
+                (EXTERNAL_ETCD_CA, &etcd.ca_file),
                 ("external-etcd.crt", &etcd.cert_file),
                 ("external-etcd.key", &etcd.key_file),
             ];
@@ -72,6 +73,16 @@ pub fn encryption_keys(files: &[Transfer]) -> Option<Transfer> {
     let authority = files.iter().find(|file| file.key == CERTIFICATES[0])?;
     let path = Path::new(&authority.path).with_file_name(ENCRYPTION_FILE);
     Some(Transfer { key: ENCRYPTION_FILE.into(), path: path.display().to_string() })
+}
+
+/// Returns the key of an external etcd's CA, without which a node cannot renew its client certificate. Only that of `etcd create`
+/// is uploaded.
+pub fn key_of_external_etcd(files: &[Transfer]) -> Option<Transfer> {
+    let authority = files
+        .iter()
+        .find(|file| file.key == EXTERNAL_ETCD_CA && file.path.ends_with(ETCD_CERTIFICATES[0]))?;
+    let path = Path::new(&authority.path).with_extension("key");
+    Some(Transfer { key: "external-etcd-ca.key".into(), path: path.display().to_string() })
 }
 
 /// Returns the token that owns the Secret. When the token expires, the Secret is garbage-collected.

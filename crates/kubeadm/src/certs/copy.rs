@@ -13,6 +13,7 @@ use host::HostError;
 use super::configuration::{self, CertsRequest, Found, Story};
 use super::error::CertsError;
 use crate::Context;
+use crate::actions::cluster::upload_certs::own_etcd_key;
 use crate::actions::remote::{self, Former, RemoteFile};
 use crate::context::event::Item;
 
@@ -39,7 +40,9 @@ pub async fn copy_to(
 /// Reads the shared files. Missing ones are skipped: the key of an external CA is not on this node.
 fn shared_files(context: Context<'_>, config: &InitConfiguration) -> Result<Vec<RemoteFile>, HostError> {
     let mut files = Vec::new();
-    for transfer in upload_certs::transfers(&config.cluster) {
+    let transfers = upload_certs::transfers(&config.cluster);
+    let etcd_key = own_etcd_key(context.host, &transfers);
+    for transfer in transfers.into_iter().chain(etcd_key) {
         if let Some(content) = context.host.read(Path::new(&transfer.path))? {
             let is_secret = transfer.path.ends_with(".key") || transfer.key == upload_certs::ENCRYPTION_FILE;
             let mode = if is_secret { 0o600 } else { 0o644 };

@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::upload_certs::ENCRYPTION_FILE;
-use cluster::artifacts::upload_certs::{KUBEADM_CERTS, Transfer};
+use cluster::artifacts::upload_certs::{KUBEADM_CERTS, Transfer, key_of_external_etcd};
 use cluster::kube::{ApiError, Connection, Deadline, ObjectPath, Reader};
 use host::Host;
 use host::files::FileSpec;
@@ -46,7 +46,9 @@ pub(crate) async fn perform(
     let secret = fetch(wanted, Deadline::after(wanted.limit).told_to(&reporter)).await?;
     let entries = secret.get("data").and_then(Value::as_object);
     let mut opened = Vec::new();
-    for file in &wanted.files {
+    let etcd_key = key_of_external_etcd(&wanted.files)
+        .filter(|file| entries.is_some_and(|all| all.contains_key(&file.key)));
+    for file in wanted.files.iter().chain(&etcd_key) {
         let entry = entries.and_then(|entries| entries.get(&file.key)).ok_or_else(|| refused(
             format!(
                 "error downloading certs: the Secret does not include the required certificate or key - name: {}, \

@@ -15,6 +15,7 @@ use serde_json::Value;
 use crate::actions::error::ChangeError;
 use crate::actions::rehearsal;
 use crate::context::event::Notice;
+use crate::notes::Note;
 
 /// What is uploaded, and with which key.
 #[derive(Clone, Debug)]
@@ -61,13 +62,23 @@ pub(crate) fn dry_run(
     Ok(notices)
 }
 
+/// The key of the CA of an external etcd, if `etcd create` has made that on this host.
+pub(crate) fn own_etcd_key(
+    host: &dyn Observe,
+    files: &[upload_certs::Transfer],
+) -> Option<upload_certs::Transfer> {
+    let key = upload_certs::key_of_external_etcd(files)?;
+    let certificates = Path::new(&key.path).parent()?.parent()?;
+    Note::EtcdHosts.below(certificates).exists(host).then_some(key)
+}
+
 fn sealed(
     host: &dyn Observe,
     upload: &UploadCerts,
 ) -> Result<BTreeMap<String, Option<Vec<u8>>>, ChangeError> {
     let mut sealed = BTreeMap::new();
     let keys = upload_certs::encryption_keys(&upload.files).filter(|keys| host.exists(Path::new(&keys.path)));
-    for file in upload.files.iter().chain(&keys) {
+    for file in upload.files.iter().chain(&keys).chain(&own_etcd_key(host, &upload.files)) {
         let content = match host.read(Path::new(&file.path))? {
             None => None,
             Some(content) => {
