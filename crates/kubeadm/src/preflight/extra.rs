@@ -2,32 +2,30 @@
 
 use std::path::Path;
 
-use cluster::api::internal::{Arg, ControlPlaneComponent, Etcd, InitConfiguration, NodeRegistration};
-use cluster::api::ip::{Subnet, parse_ip};
+use cluster::api::internal::{Etcd, InitConfiguration, NodeRegistration};
 use cluster::api::version::KubernetesVersion;
-use cluster::artifacts::static_pod::{Component, EXTRA_CA_DIRECTORIES};
-use cluster::artifacts::{arguments, layout};
+use cluster::artifacts::layout;
+use cluster::artifacts::static_pod::Component;
 use cluster::release::Release;
 use cri::CgroupDriver;
 use host::{Code, Observe};
 
+use super::addresses::{check_overlap, check_own_address, other_family};
 use super::authentication_file::AuthenticationFile;
 use super::check::Check;
 use super::combinations::{self, BadCombination};
 use super::names::{Kind, kinds};
 use super::objection::Objection;
 use super::patch_contents::{PROBE, PatchDirectory};
-use super::port::foreign_address;
 use super::refused::{self, Refused};
 use super::runtime::RuntimeAnswers;
+use super::unmounted_paths::{UnmountedPath, unmounted_paths};
 use super::unworkable::{self, Unworkable};
 use super::{View, etcd_health, kube_proxy};
-use crate::config::load::own_addresses;
 use crate::context::finding::Problem;
 use crate::context::rule::Rule;
 use crate::observed::certificates::files::{PairPaths, load_certificates};
 use crate::observed::kubelet_service::KubeletService;
-use crate::observed::restored::is_restored;
 
 /// A check that kubeadm does not have. Each variant states the condition that must hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,12 +44,7 @@ pub enum Extra {
         address: String,
     },
     /// Every path in a component's `extraArgs` is mounted in its Pod.
-    UnmountedPath {
-        /// `apiServer`, `controllerManager` or `scheduler`.
-        component: &'static str,
-        argument: String,
-        path: String,
-    },
+    UnmountedPath(UnmountedPath),
     /// The control plane is not of a later minor version than this kubeadm release.
     LaterVersion {
         /// The version of the control plane.
@@ -168,54 +161,6 @@ fn later_version(target: &KubernetesVersion, program: &KubernetesVersion, rule: 
     is_later.then(|| Extra::LaterVersion { target: target.clone(), program: program.clone(), rule })
 }
 
-/// An API server points the `kubernetes` Service at its own address, and does not start if their IP families differ. The
-/// address may have been detected rather than configured.
-fn other_family(config: &InitConfiguration) -> Option<Extra> {
-    let address = &config.local_api_endpoint.advertise_address;
-    let services = config.cluster.networking.service_subnet.split(',').next()?;
-    let arguments = &config.cluster.api_server.component.extra_args;
-    let leads_nowhere = arguments::last(arguments, "endpoint-reconciler-type")
-        .is_some_and(|argument| argument.value == "none");
-    let differ = parse_ip(address)?.is_ipv4() != Subnet::parse(services)?.address.is_ipv4();
-    (differ && !leads_nowhere)
-        .then(|| Extra::AddressFamily { address: address.clone(), services: services.to_owned() })
-}
-
-/// The absolute paths in `extraArgs` that are outside of all volumes of the component's Pod.
-pub(super) fn unmounted_paths(config: &InitConfiguration) -> impl Iterator<Item = Extra> {
-    let cluster = &config.cluster;
-    let components = [
-        ("apiServer", &cluster.api_server.component),
-        ("controllerManager", &cluster.controller_manager),
-        ("scheduler", &cluster.scheduler),
-    ];
-    components.into_iter().flat_map(|(name, component)| {
-        let arguments = unmounted_arguments(component, &cluster.certificates_dir).into_iter();
-        arguments.map(move |argument| Extra::UnmountedPath {
-            component: name,
-            argument: argument.name.clone(),
-            path: argument.value.clone(),
-        })
-    })
-}
-
-fn unmounted_arguments<'a>(component: &'a ControlPlaneComponent, certificates: &str) -> Vec<&'a Arg> {
-    let own = component.extra_volumes.iter().map(|volume| volume.mount_path.as_str());
-    let usual =
-        [certificates, layout::CONTROLLER_MANAGER_KUBECONFIG, layout::SCHEDULER_KUBECONFIG, "/etc/ssl/certs"];
-    let mounted: Vec<&str> = own.chain(usual).chain(EXTRA_CA_DIRECTORIES).collect();
-    let is_mounted = |path: &str| mounted.iter().any(|mount| Path::new(path).starts_with(mount));
-    let arguments = component.extra_args.iter();
-    arguments
-        .filter(|arg| {
-            arg.name != "etcd-prefix"
-                && arg.name != "etcd-servers-overrides"
-                && arg.value.starts_with('/')
-                && !is_mounted(&arg.value)
-        })
-        .collect()
-}
-
 /// Runs one of our own checks.
 pub(super) fn check(view: &View<'_>, extra: &Extra) -> Vec<Problem> {
     let found = match extra {
@@ -227,12 +172,7 @@ pub(super) fn check(view: &View<'_>, extra: &Extra) -> Vec<Problem> {
         Extra::KubeletFlags => check_kubelet_flags(view),
         Extra::CgroupDriver { configured } => check_cgroup_driver(view.runtime, configured),
         Extra::RouteOverlap { field, subnet, address } => check_overlap(view, field, subnet, address),
-        Extra::UnmountedPath { component, argument, path } => Some(
-            Problem::warning(format!(
-                "{component}.extraArgs refers to {path} ({argument}), which is not mounted in its Pod"
-            ))
-            .fixed_by(format!("add the file or its directory to {component}.extraVolumes")),
-        ),
+        Extra::UnmountedPath(unmounted) => Some(unmounted.problem(view.host)),
         // Patches may give the probes credentials, or make them TCP probes.
         Extra::Unworkable(Unworkable::NoAnonymous(patches))
             if patches.may_mention(view.host, Component::KubeApiServer, PROBE) => None,
@@ -310,21 +250,6 @@ fn check_cgroup_driver(runtime: &RuntimeAnswers, configured: &str) -> Option<Pro
     })
 }
 
-/// With these sysctls on, as is common with keepalived, programs can bind addresses that no interface has. With them off,
-/// the port checks already detect such an address.
-const FOREIGN_ADDRESSES: [&str; 2] =
-    ["/proc/sys/net/ipv4/ip_nonlocal_bind", "/proc/sys/net/ipv6/ip_nonlocal_bind"];
-
-fn check_own_address(host: &dyn Observe, address: &str) -> Option<Problem> {
-    let is_on = |path: &&str| {
-        let value = host.read(Path::new(path)).ok().flatten();
-        value.is_some_and(|value| value.trim_ascii() == b"1")
-    };
-    let (wanted, network) = (parse_ip(address)?, host.network().ok()?);
-    let is_foreign = FOREIGN_ADDRESSES.iter().any(is_on) && !own_addresses(&network).contains(&wanted);
-    is_foreign.then(|| foreign_address(host, address))
-}
-
 /// Without its drop-in, the kubelet starts without a configuration, and `init` times out.
 fn check_kubelet_flags(view: &View<'_>) -> Option<Problem> {
     KubeletService::observe(view.host).is_bare().then(|| {
@@ -334,41 +259,12 @@ fn check_kubelet_flags(view: &View<'_>) -> Option<Problem> {
     })
 }
 
-/// With an overlap, packets for the machine's neighbours would be routed into the cluster, or the other way round.
-fn check_overlap(view: &View<'_>, field: &str, subnet: &str, own_address: &str) -> Option<Problem> {
-    let wanted = Subnet::parse(subnet)?;
-    let remedy = format!("choose a range that your network does not use: {field}");
-    // A restored cluster has its ranges already.
-    if parse_ip(own_address).is_some_and(|address| wanted.contains(address))
-        && !is_restored(view.host).unwrap_or_default()
-    {
-        let message = format!("{field} {subnet} contains {own_address}, the address of this node");
-        return Some(Problem::error(message).fixed_by(remedy));
-    }
-    let network = view.host.network().ok()?;
-    let route = network.routes.iter().flatten().find(|route| {
-        let (address, prefix) = route.destination;
-        let known = Subnet { address, prefix };
-        prefix > 0 && (known.contains(wanted.address) || wanted.contains(address))
-    })?;
-    let (address, prefix) = route.destination;
-    Some(
-        Problem::warning(format!(
-            "{field} {subnet} overlaps with {address}/{prefix}, an existing network of this machine on {}",
-            route.interface
-        ))
-        .fixed_by(remedy),
-    )
-}
-
 #[cfg(test)]
 mod tests {
-    use cluster::api::internal::HostPathMount;
     use cri::RuntimeConfig;
 
     use super::*;
     use crate::preflight::runtime::Answers;
-    use crate::testbed::configuration::{INIT, init};
     use crate::testbed::fake_host::{FakeHost, lines, output, runtime};
 
     #[test]
@@ -387,20 +283,6 @@ mod tests {
     }
 
     #[test]
-    fn the_address_is_one_of_the_machine_even_if_others_can_be_listened_on() {
-        let check = |address: &str, setting: &str, expected: bool| {
-            let mut host = FakeHost::ready();
-            host.addresses = vec![[10, 0, 0, 5].into()];
-            host.file(FOREIGN_ADDRESSES[0], setting);
-            let extra = Extra::OwnAddress { address: address.into() };
-            assert_eq!(!lines(&host, Check::Extra(extra)).is_empty(), expected, "{address} {setting}");
-        };
-        check("10.0.0.5", "1\n", false);
-        check("10.0.0.9", "1\n", true);
-        check("10.0.0.9", "0\n", false);
-    }
-
-    #[test]
     fn a_kubelet_without_its_drop_in_is_warned_about() {
         let check = |answer: &str, expected: bool| {
             let mut host = FakeHost::ready();
@@ -411,39 +293,6 @@ mod tests {
         check(&format!("{files}LoadState=loaded\n"), false);
         check("LoadState=loaded\n", true);
         check("LoadState=not-found\n", false);
-    }
-
-    #[test]
-    fn arguments_may_name_what_is_mounted() {
-        let check = |value: &str, expected: bool| {
-            let volume = HostPathMount { mount_path: "/var/log/audit".into(), ..HostPathMount::default() };
-            let argument = Arg { name: "audit-log-path".into(), value: value.into(), ..Arg::default() };
-            let component = ControlPlaneComponent {
-                extra_args: vec![argument],
-                extra_volumes: vec![volume],
-                ..ControlPlaneComponent::default()
-            };
-            assert_eq!(!unmounted_arguments(&component, "/srv/pki").is_empty(), expected, "{value}");
-        };
-        check("-", false);
-        check("/var/log/audit/a.log", false);
-        check("/srv/pki/sa.pub", false);
-        check("/etc/kubernetes/audit.yaml", true);
-        check("/var/log/auditor.log", true);
-        check("/home/a/audit.log", true);
-    }
-
-    #[test]
-    fn an_api_server_and_its_service_have_addresses_of_one_family() {
-        let check = |address: &str, further: &str, is_refused: bool| {
-            let config = INIT.replace("10.1.2.3", address) + further;
-            assert_eq!(other_family(&init(&config)).is_some(), is_refused, "{config}");
-        };
-        check("10.1.2.3", "", false);
-        check("'fd00::5'", "", true);
-        check("'fd00::5'", "networking: {serviceSubnet: 'fd00:2::/112,10.96.0.0/12'}\n", false);
-        let argument = "apiServer: {extraArgs: [{name: endpoint-reconciler-type, value: none}]}\n";
-        check("'fd00::5'", argument, false);
     }
 
     #[test]
@@ -463,40 +312,5 @@ mod tests {
             (1, 38, 0),
             &["[ERROR LaterVersion]: this binary sets up control planes up to v1.37, not v1.38.0"],
         );
-    }
-
-    #[test]
-    fn only_a_restored_cluster_may_have_a_subnet_with_the_address_of_the_node() {
-        let (subnet, address) = ("10.96.0.0/12".into(), "10.100.0.5".into());
-        let extra = Extra::RouteOverlap { field: "networking.serviceSubnet", subnet, address };
-        let mut host = FakeHost::ready();
-        let expected = "[ERROR RouteOverlap]: networking.serviceSubnet 10.96.0.0/12 contains 10.100.0.5, the address of this node";
-        assert_eq!(lines(&host, Check::Extra(extra.clone())), [expected]);
-        host.file(crate::observed::restored::CONFIGURATION, "");
-        assert_eq!(lines(&host, Check::Extra(extra)), [""; 0]);
-    }
-
-    #[test]
-    fn a_subnet_that_is_in_use_is_warned_about() {
-        let check = |destination: ([u8; 4], u8), expected: &[&str]| {
-            let mut host = FakeHost::ready();
-            host.routes = vec![((destination.0.into(), destination.1), "eth0")];
-            let extra = Extra::RouteOverlap {
-                field: "networking.podSubnet",
-                subnet: "10.244.0.0/16".into(),
-                address: "192.0.2.1".into(),
-            };
-            assert_eq!(lines(&host, Check::Extra(extra)), expected, "{destination:?}");
-        };
-        let overlaps = |known: &str| {
-            format!(
-                "[WARNING RouteOverlap]: networking.podSubnet 10.244.0.0/16 overlaps with {known}, an existing \
-                 network of this machine on eth0"
-            )
-        };
-        check(([0, 0, 0, 0], 0), &[]);
-        check(([192, 168, 0, 0], 16), &[]);
-        check(([10, 0, 0, 0], 8), &[&overlaps("10.0.0.0/8")]);
-        check(([10, 244, 7, 0], 24), &[&overlaps("10.244.7.0/24")]);
     }
 }

@@ -22,9 +22,11 @@ pub mod prepare_command;
 pub mod refused;
 pub(crate) mod run_checks;
 pub mod runtime;
+pub mod unmounted_paths;
 pub mod unworkable;
 pub(crate) mod upgrade_check;
 
+mod addresses;
 pub mod check;
 mod files;
 mod hostname;

@@ -44,8 +44,11 @@ pub async fn init(
 pub fn configuration(context: Context<'_>, config: &InitConfiguration) -> Result<(), PreflightError> {
     let runtime = RuntimeAnswers::unasked();
     let ignored = IgnoredChecks::new(&config.node_registration.ignore_preflight_errors);
-    let list = [extra::of_configuration(config), extra::unmounted_paths(config).map(Check::Extra).collect()]
-        .concat();
+    let list = [
+        extra::of_configuration(config),
+        super::unmounted_paths::unmounted_paths(config).map(Check::Extra).collect(),
+    ]
+    .concat();
     run_and_report(context, &list, &view(context, &runtime), &ignored)
 }
 
