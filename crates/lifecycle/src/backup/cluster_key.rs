@@ -25,6 +25,7 @@ use crate::etcd::snapshot::{SaveError, SealError};
 
 const SECRET: &str = "kubewright-backup-key";
 const ENTRY: &str = "key";
+const DERIVATION: &str = "kubewright.dev/backup/shared-key";
 
 /// The Secret, as a control-plane node sees it.
 struct SharedKey {
@@ -39,7 +40,7 @@ impl SharedKey {
         let path = certificates_dir(context.host).join("sa.key");
         let Some(signing_key) = context.host.read(&path)?.map(Secret::new) else { return Ok(None) };
         let Some(client) = responding_server(context.host).await else { return Ok(None) };
-        let wrapping = BackupKey::derived_from(signing_key.expose(), "kubewright.dev/backup/shared-key")
+        let wrapping = BackupKey::derived_from(signing_key.expose(), DERIVATION)
             .map_err(|source| SealError::Key { path, source })?;
         let secrets = ObjectPath::collection("v1", "Secret", KUBE_SYSTEM).map_err(ApiError::from)?;
         let stored = client.find(&secrets.named(SECRET)).await?;
@@ -48,9 +49,7 @@ impl SharedKey {
 
     /// `None` if there is no Secret, or if it is from before a rotation of the service account key.
     fn open(&self) -> Option<Secret<String>> {
-        let sealed = BASE64.decode(self.stored.as_ref()?["data"][ENTRY].as_str()?).ok()?;
-        let text = self.wrapping.certificate_key().open(&sealed).ok()?;
-        Some(Secret::new(str::from_utf8(&text).ok()?.to_owned()))
+        open(self.stored.as_ref()?, &self.wrapping)
     }
 
     async fn store(&self, text: &Secret<String>) -> Result<(), BackupError> {
@@ -66,6 +65,12 @@ impl SharedKey {
         };
         Ok(())
     }
+}
+
+fn open(secret: &Value, wrapping: &BackupKey) -> Option<Secret<String>> {
+    let sealed = BASE64.decode(secret["data"][ENTRY].as_str()?).ok()?;
+    let text = wrapping.certificate_key().open(&sealed).ok()?;
+    Some(Secret::new(str::from_utf8(&text).ok()?.to_owned()))
 }
 
 /// Returns this node's file with the cluster's key. If the cluster has none, this node's key becomes it, or else a new one.
@@ -155,4 +160,22 @@ fn files_in(context: Context<'_>, directory: &Path) -> Result<Vec<PathBuf>, Host
     let files =
         context.host.list(directory)?.unwrap_or_default().into_iter().map(|name| directory.join(name));
     Ok(files.filter(|file| file.extension().is_some_and(|it| it == "key")).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::stored;
+
+    use super::*;
+
+    #[test]
+    fn the_secret_of_version_1_opens_only_with_its_service_account_key() {
+        let secret = serde_json::from_slice(&stored("../v6/backup/secret.json")).unwrap();
+        let opened = |signing_key: &[u8]| {
+            let text = open(&secret, &BackupKey::derived_from(signing_key, DERIVATION).unwrap());
+            text.map(|text| text.expose().clone().into_bytes())
+        };
+        assert_eq!(opened(&stored("../v6/backup/sa.key")), Some(stored("../v6/backup/cluster.key")));
+        assert_eq!(opened(b"another key"), None);
+    }
 }

@@ -93,6 +93,17 @@ fn settings_notes_and_names_of_version_2_open() {
 }
 
 #[test]
+fn the_local_schedule_of_version_1_opens() {
+    let mut machine = FakeHost::ready();
+    machine.file("/var/lib/kubewright/backup/local.json", of_version(6, "local.json"));
+    Testbed::new(machine).run(async |context| {
+        let schedule = Schedule::load(context, Location::Local).unwrap().unwrap();
+        assert_eq!(BackupSituation::on_host(context).local.as_ref(), Some(&schedule.policy));
+        assert!(schedule.has_cluster_key() && schedule.policy.keep == 5);
+    });
+}
+
+#[test]
 fn settings_of_version_1_keep_the_key_that_their_file_has_at_the_first_run() {
     let mut machine = FakeHost::ready();
     machine.file("/var/lib/kubewright/backup/settings.json", of_version(1, "settings.json"));
