@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use crate::endpoint::{proxy, reaches};
 use crate::etcd::restore_notes::RestoreNotes;
 pub use crate::machine::prepare::facts::INTERFACE;
+use crate::machine::prepare::passwords::lacks_repository;
 use crate::machine::prepare::{facts, parameters, sign_of_use};
 use crate::maintenance::runtime_upgrade;
 use crate::readdress::{MoveNote, NodeAddresses, Relocation, Stage};
@@ -88,7 +89,7 @@ pub struct HostFacts {
     /// The machine is not a node yet, and its IPv6 forwarding is off or cannot be read.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lacks_ipv6_forwarding: bool,
-    /// The machine is not a node yet, and its latest `node prepare` has failed or was killed.
+    /// The machine is not a node yet, and its latest `node prepare` has failed or was killed, or it has lost its repository.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_partly_prepared: bool,
     /// The machine is not a kubeadm node but runs a kubelet or etcd, so it belongs to a cluster set up by another tool.
@@ -192,7 +193,7 @@ impl HostFacts {
             // If that is unknown, no bundle may replace the files. The download of the packages then reports the cause.
             has_packages: packages::is_kubelet_packaged(host).unwrap_or(true),
             lacks_ipv6_forwarding: !is_node && lacks_ipv6_forwarding(host),
-            is_partly_prepared: !is_node && is_unfinished(Note::Preparing),
+            is_partly_prepared: !is_node && (is_unfinished(Note::Preparing) || lacks_repository(context)),
             serves_others: !is_node && serves_others(host),
             is_unsettled: is_unfinished(Note::Baseline),
             renews_certificates: renews_certificates(host),

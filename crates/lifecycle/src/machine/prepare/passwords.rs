@@ -35,11 +35,21 @@ pub(crate) fn forget_registries(context: Context<'_>) -> Result<(), PrepareError
 pub(crate) fn forget_repository(context: Context<'_>) -> Result<(), PrepareError> {
     let host = context.host;
     let Some(earlier) = Earlier::load(host, context.state_directory)? else { return Ok(()) };
-    let lists = [PackageManager::Apt, PackageManager::Zypper, PackageManager::Dnf].map(list_path);
-    for path in lists.into_iter().chain([APT_LOGIN]).map(Path::new).filter(|path| earlier.has_written(path)) {
+    for path in lists().into_iter().chain([APT_LOGIN]).map(Path::new).filter(|path| earlier.has_written(path))
+    {
         host.remove_file(path)?;
     }
     Ok(())
+}
+
+/// Whether [`forget_repository`] has left a prepared host without its repository.
+pub(crate) fn lacks_repository(context: Context<'_>) -> bool {
+    let Ok(Some(earlier)) = Earlier::load(context.host, context.state_directory) else { return false };
+    lists().map(Path::new).iter().any(|path| earlier.has_written(path) && !context.host.exists(path))
+}
+
+fn lists() -> [&'static str; 3] {
+    [PackageManager::Apt, PackageManager::Zypper, PackageManager::Dnf].map(list_path)
 }
 
 /// Removes the stored HTTP proxy if it has a password.
