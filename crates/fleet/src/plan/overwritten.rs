@@ -66,8 +66,10 @@ pub fn is_lost_with_upgrades(edit: &Edit) -> bool {
 fn overwrites(step: &Step, host: &str, edit: &Edit) -> bool {
     let field = edit.field.as_deref().unwrap_or_default();
     let is_size = !edit.is_of_host() && SIZES.iter().any(|end| field.ends_with(*end));
-    let is_set_in_pod =
-        field.starts_with("spec.template.") && !field.ends_with(".image") && edit.to.is_some();
+    let is_set_in_pod = field.starts_with("spec.template.")
+        && !field.ends_with(".image")
+        && !field.contains("].resources.")
+        && edit.to.is_some();
     let is_kept = KEPT.contains(&field) || ((is_size || is_set_in_pod) && step.action != ConfigureCluster);
     let is_there = step.host == host || !edit.is_of_host();
     !is_kept && is_there && rewrites(step, &edit.place)
