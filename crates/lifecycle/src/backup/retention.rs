@@ -49,9 +49,10 @@ pub(super) enum Purpose {
 /// `good`, or leave fewer than `least`.
 pub(super) fn keep_for_room(folder: &Folder, good: &Copy, least: usize, shortfall: u64) -> Option<usize> {
     let own: Vec<&Copy> = folder.copies.iter().filter(|copy| copy.key == good.key).collect();
+    let passed = own.iter().rfind(|copy| folder.has_passed(copy) == Some(true));
     let mut freed = 0;
     let gone = own.iter().take_while(|copy| **copy != good).position(|copy| {
-        freed += copy.object.size;
+        freed += if Some(copy) == passed { 0 } else { copy.object.size };
         freed >= shortfall
     })?;
     Some(own.len() - gone - 1).filter(|keep| *keep >= least)

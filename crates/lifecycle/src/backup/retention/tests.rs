@@ -93,6 +93,10 @@ fn backups_make_way_only_if_that_gives_enough_room() {
         [Some(3), Some(3), Some(2), Some(1), None]
     );
     assert_eq!((keep(3, 3, 11), keep(1, 1, 11)), (None, None));
+
+    // The backup that has passed a drill stays.
+    let drilled = owned(&[mark(1, true, 1), copy(1), copy(2), copy(3)]);
+    assert_eq!(keep_for_room(&drilled, &drilled.copies[2], 1, 1), Some(1));
 }
 
 #[test]
