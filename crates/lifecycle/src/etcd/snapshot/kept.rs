@@ -156,6 +156,16 @@ pub(super) fn volumes(
     Ok((kept, large))
 }
 
+/// A restore does not know the modes of directories, so a file in a closed one is saved as private.
+fn as_private_as_its_directory(host: &dyn Observe, mut file: FoundFile) -> Result<FoundFile, SealError> {
+    for directory in file.real_path.ancestors().skip(1) {
+        if host.info(directory)?.is_some_and(|info| info.mode & 0o001 == 0) {
+            file.info.mode &= 0o700;
+        }
+    }
+    Ok(file)
+}
+
 /// Removes people's own copies of the node's files.
 pub(super) fn drop_personal_copies(host: &dyn Observe, kept: &mut Vec<Kept>) -> Result<(), SealError> {
     let (layout, paths) = (NodeLayout::observe(host), Vec::from_iter(kept.iter().map(Kept::path_on_node)));
@@ -198,7 +208,7 @@ pub(super) fn node_files(host: &dyn Observe, saved: &[Kept]) -> Result<Vec<Kept>
         let search = FileSearch::of(host, &path, VOLUME_LIMIT, SearchScope::NotOfMachines)?;
         if !search.is_too_large() {
             for found in search.found.into_iter().filter(|found| known.insert(found.path.clone())) {
-                kept.push(Kept::of_node(host, found)?);
+                kept.push(Kept::of_node(host, as_private_as_its_directory(host, found)?)?);
             }
         }
     }
