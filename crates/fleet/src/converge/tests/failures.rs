@@ -74,7 +74,7 @@ fn check_failed_run(log: &Log, call: &str, mishap: Mishap, case: &str) {
 fn the_creation_of_a_cluster_survives_a_failure_at_each_step() {
     assert_eq!(
         fail_each_call(&World::of_empty_hosts(VERSION)),
-        ["cp1 withdraw", "cp1 withdraw", "cp1 confirm", "cp1 facts"]
+        ["cp1 withdraw", "cp1 withdraw", "cp1 confirm", "cp1 facts", "cp1 backupKey"]
     );
 }
 
@@ -89,6 +89,7 @@ fn a_change_of_the_file_survives_a_failure_at_each_step() {
             "cp1 renewUnits",
             "cp1 confirm",
             "cp1 facts",
+            "cp1 backupKey",
             "w1 renewUnits"
         ]
     );
@@ -106,6 +107,7 @@ fn an_upgrade_survives_a_failure_at_each_step() {
             "cp1 node drain w1",
             "cp1 confirm",
             "cp1 facts",
+            "cp1 backupKey",
             "cp2 renewUnits",
             "w1 renewUnits"
         ]
@@ -116,7 +118,7 @@ fn an_upgrade_survives_a_failure_at_each_step() {
 fn a_move_survives_a_failure_at_each_step() {
     assert_eq!(
         fail_each_call(&World::with_moved_worker()),
-        ["cp1 renewUnits", "cp1 facts", "cp2 renewUnits", "w1 renewUnits"]
+        ["cp1 renewUnits", "cp1 facts", "cp1 backupKey", "cp2 renewUnits", "w1 renewUnits"]
     );
 }
 
