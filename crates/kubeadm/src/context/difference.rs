@@ -419,7 +419,7 @@ pub enum Difference {
     RenewsProxy,
     /// - kubeadm: takes no backups
     /// - kubewright: a new control-plane node keeps local backups, and `upgrade apply` takes a backup first
-    /// - why: otherwise a deleted namespace or a bad upgrade could not be taken back
+    /// - why: otherwise there would be no way back from a deleted namespace or a bad upgrade
     KeepsBackups,
     /// - kubeadm: `upgrade node` ends with the output of its last phase
     /// - kubewright: it ends with a line that reports success
