@@ -32,8 +32,10 @@ const WINDOWS: &str = "windows";
 /// Increase this when the same inputs should produce different programs.
 const REVISION: &str = "1";
 
-/// From this minor version on, Kubernetes needs a newer Go than everything else. `go` downloads that toolchain.
-const NEWER_GO: (u64, &str) = (38, "go1.27.3");
+/// The components were released with this Go, and kubeadm words some errors differently with a later one. `go` downloads it.
+const UPSTREAM_GO: &str = "go1.26.8+auto";
+/// From this minor version on, Kubernetes is released with the Go that this project requires.
+const FIRST_MINOR_OF_OWN_GO: u64 = 38;
 
 /// The linker strips debugging information, so the compiler need not spend its time on it. The user's flags follow, and win.
 const COMPILER_FLAGS: &str = "-gcflags=all=-dwarf=false";
@@ -227,9 +229,9 @@ impl Go {
 
 /// The variable that selects the toolchain for a module, if this host's Go is not meant to compile it.
 fn toolchain(module: &str, version: &str) -> Option<(&'static str, &'static str)> {
-    let (since, toolchain) = NEWER_GO;
-    let minor: u64 = version.split('.').nth(1)?.parse().ok()?;
-    (module == KUBERNETES.module() && minor >= since).then_some(("GOTOOLCHAIN", toolchain))
+    let minor = version.split('.').nth(1).and_then(|minor| minor.parse().ok());
+    let takes_own = module == KUBERNETES.module() && minor >= Some(FIRST_MINOR_OF_OWN_GO);
+    (!takes_own).then_some(("GOTOOLCHAIN", UPSTREAM_GO))
 }
 
 fn own_files(build: &Build) -> &'static [(&'static str, &'static str)] {

@@ -1,5 +1,5 @@
 module fake
 
-go 1.26.0
+go 1.27
 
 require golang.org/x/sys v0.47.0
