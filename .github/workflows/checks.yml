@@ -20,7 +20,7 @@ jobs:
     # Test machines need root on Debian 12, and their overlays cannot lie in the container's own.
     # They also need the host's root cgroup, to get its controllers, and the kernel's configuration, for the preflight checks.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --cgroupns=host --volume /boot:/boot:ro --volume /mnt/kubewright:/var/kubewright
     env:
       KUBEWRIGHT_CACHE: /var/kubewright/cache
@@ -33,7 +33,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       # The checkout belongs to another user, and its action trusts it only for its own step. The build asks git for the commit.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -5,7 +5,7 @@ use host::{Code, Explain};
 use jiff::Timestamp;
 use sigstore_verify::crypto::{parse_certificate_info, verify_signature_prehashed};
 use sigstore_verify::trust_root::{SigstoreInstance, TrustedRoot};
-use sigstore_verify::types::{Bundle, DerCertificate, HashAlgorithm, LogId, Sha256Hash, SignatureBytes};
+use sigstore_verify::types::{Bundle, DerCertificate, HashAlgorithm, Sha256Hash, SignatureBytes};
 use sigstore_verify::{
     CertificateError, Error, TimestampError, TransparencyLogError, VerificationPolicy, Verifier,
 };
@@ -29,8 +29,6 @@ pub struct Trust {
     verifier: Verifier,
     /// The URL of the transparency log.
     pub(crate) log: String,
-    /// The keys of all transparency logs.
-    log_ids: Vec<LogId>,
 }
 
 /// Why a signature is not accepted.
@@ -86,8 +84,7 @@ impl Trust {
         let root = root.map_err(|e| Refusal::Root(e.to_string()))?;
         let log = root.tlogs.first().map(|log| log.base_url.trim_end_matches('/').to_owned());
         let log = log.ok_or_else(|| Refusal::Root("it names no log".into()))?;
-        let log_ids = root.tlogs.iter().map(|log| log.log_id.clone()).collect();
-        Ok(Self { verifier: Verifier::new(&root).map_err(|e| Refusal::Root(e.to_string()))?, log, log_ids })
+        Ok(Self { verifier: Verifier::new(&root).map_err(|e| Refusal::Root(e.to_string()))?, log })
     }
 
     /// Verifies that `signer` signed content with this SHA-256, and returns the time of the log entry.
@@ -99,24 +96,11 @@ impl Trust {
     ) -> Result<Timestamp, Refusal> {
         let digest = Sha256Hash::from_hex(sha256).map_err(|e| Refusal::Form(e.to_string()))?;
         let policy = VerificationPolicy::new(signer.identity, signer.issuer);
-        let verified = self.verifier.verify(digest, bundle, &policy).map_err(|error| {
-            self.refusal_of_entries(bundle, &error).unwrap_or_else(|| refusal(error, signer))
-        })?;
+        let verified =
+            self.verifier.verify(digest, bundle, &policy).map_err(|error| refusal(error, signer))?;
         // The second version of the log leaves the time to a timestamp authority.
         let time = verified.integrated_time().or_else(|| verified.verified_timestamps().first().copied());
         time.ok_or_else(|| Refusal::Log("it does not tell when".into()))
-    }
-
-    /// The causes that the verifier's errors do not distinguish from a damaged log entry: an unknown log, and a slow clock.
-    fn refusal_of_entries(&self, bundle: &Bundle, error: &Error) -> Option<Refusal> {
-        let Error::TransparencyLog(error) = error else { return None };
-        bundle.verification_material.tlog_entries.iter().find_map(|entry| {
-            if !self.log_ids.contains(&entry.log_id) {
-                return Some(Refusal::UnknownKey(format!("that of the log {}", entry.log_id.key_id)));
-            }
-            let time = entry.integrated_time.filter(|time| *time > Timestamp::now())?;
-            matches!(error, TransparencyLogError::IntegratedTime(_)).then(|| Refusal::Clock(time.to_string()))
-        })
     }
 }
 
@@ -133,8 +117,8 @@ fn refusal(error: Error, signer: Signer<'_>) -> Refusal {
                 found: format!("the same name, as {found} knows it"),
             }
         }
-        Error::SignatureInvalid(_)
-        | Error::ArtifactMismatch(_)
+        Error::SignatureInvalid { .. }
+        | Error::ArtifactMismatch { .. }
         | Error::TransparencyLog(TransparencyLogError::EntryMismatch(_)) => Refusal::Content,
         Error::Certificate(CertificateError::Malformed(reason)) => Refusal::Form(reason),
         Error::Certificate(
@@ -146,6 +130,12 @@ fn refusal(error: Error, signer: Signer<'_>) -> Refusal {
             Refusal::UnknownKey(error.to_string())
         }
         Error::Certificate(e) => Refusal::Certificate(e.to_string()),
+        Error::TransparencyLog(TransparencyLogError::UnknownLog { log_id, .. }) => {
+            Refusal::UnknownKey(format!("that of the log {log_id}"))
+        }
+        Error::TransparencyLog(TransparencyLogError::IntegratedTimeInFuture { time, .. }) => {
+            Refusal::Clock(time.to_string())
+        }
         Error::TransparencyLog(TransparencyLogError::MalformedEntry(reason)) => Refusal::Form(reason),
         Error::TransparencyLog(e) => Refusal::Log(e.to_string()),
         other => Refusal::Form(other.to_string()),

@@ -61,6 +61,8 @@ pub(crate) fn parser_options() -> Options {
     granit_parser::options! {
         emit_comments: false,
         emit_anchor_events: true,
+        // As in go-yaml.
+        block_scalar_eof_without_line_feed: true,
         flow_nesting_limit: MAX_DEPTH,
         block_nesting_limit: MAX_DEPTH,
     }
@@ -90,8 +92,8 @@ impl<'text> Builder<'text> {
         let mut root = None;
         loop {
             match self.events.next_event() {
-                Some(Ok((Event::StreamStart | Event::DocumentStart(..), _))) => {}
-                None | Some(Ok((Event::StreamEnd | Event::DocumentEnd, _))) => break,
+                Some(Ok((Event::StreamStart { .. } | Event::DocumentStart { .. }, _))) => {}
+                None | Some(Ok((Event::StreamEnd { .. } | Event::DocumentEnd { .. }, _))) => break,
                 Some(Err(error)) if root.is_some() && syntax::is_found_by_parser(&error) => break,
                 event => {
                     let (event, mark) = self.read(event)?;
@@ -121,23 +123,24 @@ impl<'text> Builder<'text> {
         event: Option<Result<(Event<'text>, granit_parser::Span), ScanError>>,
     ) -> Result<(Event<'text>, Marker), ParseError> {
         match event {
-            Some(Ok((Event::Scalar(text, style, anchor, tag), span)))
-                if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) =>
-            {
+            Some(Ok((
+                event @ Event::Scalar {
+                    style: ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. }, ..
+                },
+                span,
+            ))) => {
                 let header = syntax::block_scalar_header(self.text, span.start);
-                let text = syntax::end_as_written(text, self.text, span.end);
-                Ok((Event::Scalar(text, style, anchor, tag), span.tag_start().unwrap_or(header)))
+                Ok((event, span.tag_start().unwrap_or(header)))
             }
-            Some(Ok((Event::Scalar(text, ScalarStyle::DoubleQuoted, anchor, tag), span))) => {
+            Some(Ok((event @ Event::Scalar { style: ScalarStyle::DoubleQuoted { .. }, .. }, span))) => {
                 syntax::check_escapes(self.text, span.start, span.end, self.first_line)?;
-                let event = Event::Scalar(text, ScalarStyle::DoubleQuoted, anchor, tag);
                 Ok((event, span.tag_start().unwrap_or(span.start)))
             }
             Some(Ok((event, span))) => Ok((event, span.tag_start().unwrap_or(span.start))),
             Some(Err(error)) => {
                 Err(syntax::explain(&error, self.text, self.first_line, self.brackets.last().copied()))
             }
-            None => Ok((Event::StreamEnd, Marker::new(0, 1, 0))),
+            None => Ok((Event::stream_end(), Marker::new(0, 1, 0))),
         }
     }
 
@@ -148,14 +151,14 @@ impl<'text> Builder<'text> {
         let anchor = event.anchor_id().unwrap_or_default();
         let start_line = if anchor == 0 { mark.line() } else { self.next()?.1.line().min(mark.line()) };
         let mut built = match event {
-            Event::Scalar(text, style, _, tag) => {
+            Event::Scalar { value: text, style, tag, .. } => {
                 let value = self.scalar(text.into_owned(), style, tag.as_deref(), mark);
                 let visits = self.visits.count_one();
                 self.built(value, mark, visits, 0)
             }
-            Event::SequenceStart(style, ..) => self.nested(style, '[', mark, Self::sequence)?,
-            Event::MappingStart(style, ..) => self.nested(style, '{', mark, Self::mapping)?,
-            Event::Alias(id) => self.alias(id, mark),
+            Event::SequenceStart { style, .. } => self.nested(style, '[', mark, Self::sequence)?,
+            Event::MappingStart { style, .. } => self.nested(style, '{', mark, Self::mapping)?,
+            Event::Alias { anchor_id: id, .. } => self.alias(id, mark),
             // The parser emits no other event where a value is expected.
             _ => self.built(Value::Null, mark, 0, 0),
         };
@@ -199,7 +202,7 @@ impl<'text> Builder<'text> {
         let (mut visits, mut depth) = (self.visits.count_one(), 0);
         loop {
             let (event, mark) = self.next()?;
-            if matches!(event, Event::SequenceEnd | Event::StreamEnd) {
+            if matches!(event, Event::SequenceEnd { .. } | Event::StreamEnd { .. }) {
                 return Ok(self.built(Value::Sequence(items), start, visits, depth + 1));
             }
             self.path.push_index(items.len());
@@ -217,7 +220,7 @@ impl<'text> Builder<'text> {
         let (mut visits, mut depth) = (self.visits.count_one(), 0);
         loop {
             let (event, mark) = self.next()?;
-            if matches!(event, Event::MappingEnd | Event::StreamEnd) {
+            if matches!(event, Event::MappingEnd { .. } | Event::StreamEnd { .. }) {
                 let (entries, keys) = entries.finish();
                 return Ok(Built { keys, ..self.built(Value::Mapping(entries), start, visits, depth + 1) });
             }
@@ -260,7 +263,7 @@ impl<'text> Builder<'text> {
         into: &mut MappingBuilder,
     ) -> Result<(u64, usize), ParseError> {
         // Only a literal list can be merged, not an alias to a list.
-        let listed = matches!(event, Event::SequenceStart(..));
+        let listed = matches!(event, Event::SequenceStart { .. });
         let source = self.value(event, mark)?;
         let cost = (source.visits, source.depth.saturating_sub(1));
         let mappings = match source.node.value {
@@ -335,7 +338,7 @@ impl<'text> Builder<'text> {
 
     fn scalar(&mut self, text: String, style: ScalarStyle, tag: Option<&Tag>, mark: Marker) -> Value {
         let resolved = match tag {
-            None if style == ScalarStyle::Plain => Ok((resolve_plain(&text), text)),
+            None if matches!(style, ScalarStyle::Plain { .. }) => Ok((resolve_plain(&text), text)),
             None => Ok((Scalar::Text, text)),
             Some(tag) => resolve_tagged(&full_name(tag), text),
         };
@@ -399,10 +402,10 @@ fn full_name(tag: &Tag) -> String {
 
 /// Whether a key is `<<`, either plain or tagged as a merge key.
 fn is_merge_key(event: &Event<'_>) -> bool {
-    let Event::Scalar(text, style, _, tag) = event else { return false };
+    let Event::Scalar { value: text, style, tag, .. } = event else { return false };
     text == "<<"
         && match tag {
-            None => *style == ScalarStyle::Plain,
+            None => matches!(style, ScalarStyle::Plain { .. }),
             Some(tag) => full_name(tag) == "!" || full_name(tag).strip_prefix(CORE_PREFIX) == Some("merge"),
         }
 }

@@ -54,10 +54,12 @@ fn scan(text: &str) -> Scan {
         let is_in_brackets = styles.last() == Some(&StructureStyle::Flow);
         match event {
             Err(error) => return Scan { edits, error: Some(error), is_in_brackets },
-            Ok((Event::DocumentEnd, _)) => break,
-            Ok((Event::SequenceStart(style, ..) | Event::MappingStart(style, ..), _)) => styles.push(style),
-            Ok((Event::SequenceEnd | Event::MappingEnd, _)) => _ = styles.pop(),
-            Ok((Event::Scalar(value, ScalarStyle::Plain, ..), span)) if is_in_brackets => {
+            Ok((Event::DocumentEnd { .. }, _)) => break,
+            Ok((Event::SequenceStart { style, .. } | Event::MappingStart { style, .. }, _)) => {
+                styles.push(style)
+            }
+            Ok((Event::SequenceEnd { .. } | Event::MappingEnd { .. }, _)) => _ = styles.pop(),
+            Ok((Event::Scalar { value, style: ScalarStyle::Plain { .. }, .. }, span)) if is_in_brackets => {
                 edits.extend(with_colon(text, &value, span));
             }
             Ok(_) => {}

@@ -5,8 +5,6 @@
 //! spaces and colons, wrong indentation, unclosed quotes and brackets. Corresponds to `parser.fail` in
 //! `decode.go` of go-yaml v2.
 
-use std::borrow::Cow;
-
 use granit_parser::{ErrorKind, Marker, ScanError};
 
 use crate::error::{ParseError, Reference};
@@ -95,18 +93,6 @@ fn surrogate_escape(quoted: &str) -> Option<usize> {
         }
     }
     None
-}
-
-/// Undoes the line break that YAML 1.2 adds to a block scalar at the end of a text without one.
-pub(crate) fn end_as_written<'text>(value: Cow<'text, str>, text: &str, end: Marker) -> Cow<'text, str> {
-    let is_last = end.byte_offset() == Some(text.len());
-    if !is_last || text.rsplit('\n').next().unwrap_or_default().trim().is_empty() {
-        return value;
-    }
-    match value.strip_suffix('\n') {
-        Some(stripped) => Cow::Owned(stripped.to_owned()),
-        None => value,
-    }
 }
 
 /// Whether there is a tab where go-yaml requires spaces: between the start of the line, or a `-`, and a token.

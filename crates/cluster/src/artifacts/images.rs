@@ -17,7 +17,7 @@ pub fn control_plane_images(cluster: &ClusterConfiguration) -> Vec<String> {
         kubernetes("kube-controller-manager"),
         kubernetes("kube-scheduler"),
         kubernetes("kube-proxy").filter(|_| !cluster.proxy_disabled),
-        Some(coredns_image(cluster)).filter(|_| !cluster.dns.disabled),
+        (!cluster.dns.disabled).then(|| coredns_image(cluster)),
         Some(pause_image(cluster)),
         matches!(cluster.etcd, Etcd::Local(_)).then(|| etcd_image(cluster)),
     ]

@@ -128,7 +128,7 @@ impl ClusterRecords {
             let is_own = advertise_address
                 .parse()
                 .is_ok_and(|address| own.contains(&address) && !address.is_loopback());
-            Some(ApiEndpoint { advertise_address, bind_port: port.parse().ok()? }).filter(|_| is_own)
+            is_own.then_some(ApiEndpoint { advertise_address, bind_port: port.parse().ok()? })
         };
         this_node::api_server_endpoint(host).or_else(|| self.endpoint(node)).or_else(|| {
             [SCHEDULER_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG].into_iter().find_map(in_kubeconfig)

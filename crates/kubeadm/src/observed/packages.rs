@@ -255,7 +255,7 @@ pub fn paragraphs(status: &str) -> impl Iterator<Item = (&str, &str)> {
     status.split("\n\n").filter_map(|paragraph| {
         let state = field(paragraph, "Status")?.rsplit(' ').next()?;
         let is_there = !["not-installed", "config-files"].contains(&state);
-        Some((field(paragraph, "Package")?, paragraph)).filter(|_| is_there)
+        is_there.then_some((field(paragraph, "Package")?, paragraph))
     })
 }
 

@@ -88,8 +88,7 @@ impl Standing {
 
     /// The Nodes whose hosts have not been reset; `None` if no API server lists them.
     async fn listed_nodes(&self) -> Option<Vec<String>> {
-        let name =
-            |node: Value| Some(node["metadata"]["name"].as_str()?.to_owned()).filter(|_| !is_reset(&node));
+        let name = |node: Value| (!is_reset(&node)).then_some(node["metadata"]["name"].as_str()?.to_owned());
         let (client, path) = (self.client.as_ref()?, nodes().ok()?);
         timeout(LISTING_TIMEOUT, client.summarize(&path, None, name)).await.ok()?.ok()
     }

@@ -194,7 +194,7 @@ pub async fn judge(context: Context<'_>, verdict: DriftDecision) -> Result<(), N
 }
 
 fn today(context: Context<'_>) -> Date {
-    context.clock.now().to_zoned(TimeZone::UTC).date()
+    context.clock.now().to_zoned_datetime(TimeZone::UTC).date()
 }
 
 /// Reads the current content of every checked place, and fits the baseline to these places.

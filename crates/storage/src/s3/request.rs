@@ -180,7 +180,7 @@ impl Client {
             .identity(&identity)
             .region(region)
             .name("s3")
-            .time(now.into())
+            .time(now.try_into().map_err(|e| self.odd(e))?)
             .settings(settings);
         let parameters = parameters.build().map_err(|e| self.odd(e))?.into();
         let payload = if body.len() > LARGEST_SIGNED {

@@ -206,7 +206,7 @@ impl Made {
             objects.push(bootstrap_token::secret(&owner, now));
             let sealed = upload_certs::transfers(cluster).into_iter().map(|file| {
                 // The test machine has no files of an external etcd.
-                (file.key, Some(b"sealed".to_vec()).filter(|_| file.path.starts_with("/etc/kubernetes/pki")))
+                (file.key, file.path.starts_with("/etc/kubernetes/pki").then(|| b"sealed".to_vec()))
             });
             objects.extend(upload_certs::objects(&sealed.collect(), "bootstrap-token-ttlttl", ""));
         }

@@ -57,7 +57,7 @@ impl Protections {
                     *newest = (revision.to_vec(), beginning);
                 }
             }
-            *known = (revision.to_vec(), Some(protection).filter(|_| !is_deletion(revision)));
+            *known = (revision.to_vec(), (!is_deletion(revision)).then_some(protection));
         }
     }
 

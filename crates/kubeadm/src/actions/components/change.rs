@@ -95,7 +95,7 @@ impl Act for ComponentChange {
                     context,
                     run.disruption()?,
                     &run.api,
-                    run.kubelet_started.into(),
+                    run.kubelet_started.try_into().unwrap_or(std::time::UNIX_EPOCH),
                 )
                 .await
             }

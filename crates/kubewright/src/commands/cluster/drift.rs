@@ -60,7 +60,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     let failed = |e| Failure::of(&e);
     let _hold = fleet.hold(&seen, &holder(command, &path)).map_err(failed)?;
-    let today = command.context.clock.now().to_zoned(TimeZone::UTC).date();
+    let today = command.context.clock.now().to_zoned_datetime(TimeZone::UTC).date();
     let done = match choice {
         Choice::Accept => {
             fleet.judge(&seen, |host| DriftDecision::Accept(known_to(&plan.edits, host))).map_err(failed)?;

@@ -20,7 +20,7 @@ fn age(look: &Look<'_>) -> Vec<Fault> {
     // During an upgrade, the configuration is newer than most API servers.
     let stored = look.status.situation.stored_version.clone().filter(Release::is_beyond);
     let Some(version) = stored.or(running) else { return Vec::new() };
-    let all = Age::of(&version, look.now.to_zoned(TimeZone::UTC).date());
+    let all = Age::of(&version, look.now.to_zoned_datetime(TimeZone::UTC).date());
     all.into_iter().map(|age| note(&version, age)).collect()
 }
 
