@@ -1,7 +1,11 @@
 //! Detects a practice cluster whose workloads are held. `actions/cluster/workload_hold` says how the hold works.
 
+use std::collections::BTreeSet;
+
+use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// The name of each object of the hold, and of its condition in webhooks.
 pub(crate) const NAME: &str = "kubewright-practice";
@@ -16,6 +20,20 @@ pub(crate) const BINDINGS: [(&str, &str); 2] =
 pub(crate) const DEFAULT_NAMESPACE: &str = "default";
 /// The annotation of the policy's binding that lists [`WorkloadHold::exempt_prefixes`], with commas.
 pub(crate) const PREFIXES_ANNOTATION: &str = "kubewright.dev/exempt-prefixes";
+
+/// Parts of the names of Pods in `kube-system` that are held all the same. They would change the original's load balancers, volumes,
+/// machines, names and addresses.
+pub(crate) const CLOUD_CONTROLLERS: [&str; 9] = [
+    "cloud-controller",
+    "cloud-provider",
+    "cluster-autoscaler",
+    "csi",
+    "external-dns",
+    "karpenter",
+    "kube-vip",
+    "load-balancer",
+    "metallb",
+];
 
 /// The hold of a practice restore on the workloads of its cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,10 +52,11 @@ impl WorkloadHold {
         Ok(client.find(&path).await?.map(|binding| {
             let selector = &binding["spec"]["matchResources"]["namespaceSelector"];
             let names = selector["matchExpressions"][0]["values"].as_array().into_iter().flatten();
+            let names = BTreeSet::from_iter(names.filter_map(Value::as_str).chain([KUBE_SYSTEM]));
             let prefixes =
                 binding["metadata"]["annotations"][PREFIXES_ANNOTATION].as_str().unwrap_or_default();
             Self {
-                exempt_namespaces: names.filter_map(|name| name.as_str().map(String::from)).collect(),
+                exempt_namespaces: names.into_iter().map(String::from).collect(),
                 exempt_prefixes: prefixes.split_terminator(',').map(String::from).collect(),
             }
         }))
@@ -51,7 +70,9 @@ impl WorkloadHold {
     /// Whether this Pod is kept from starting.
     pub(crate) fn covers_pod(&self, namespace: &str, name: &str) -> bool {
         let has_prefix = self.exempt_prefixes.iter().any(|prefix| name.starts_with(prefix));
-        self.covers(namespace) && !(namespace == DEFAULT_NAMESPACE && has_prefix)
+        let is_cloud_controller =
+            namespace == KUBE_SYSTEM && CLOUD_CONTROLLERS.iter().any(|part| name.contains(part));
+        is_cloud_controller || self.covers(namespace) && !(namespace == DEFAULT_NAMESPACE && has_prefix)
     }
 
     /// Names the Pods that are held, such as `all Pods outside kube-system`.

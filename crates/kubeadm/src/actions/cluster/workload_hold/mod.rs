@@ -49,7 +49,7 @@ pub(crate) async fn place(
     hold: &WorkloadHold,
     timeout: Duration,
 ) -> Result<(), ChangeError> {
-    context.say(format!("Holding {}.", hold.held_pods()));
+    context.say(format!("Holding {}, and the controllers of clouds and storage.", hold.held_pods()));
     let api = PatientClient { client, timeout };
     let failure = "cannot suspend the admission webhooks of the practice cluster";
     webhooks::suspend(&api).await.map_err(ChangeError::api(failure))?;

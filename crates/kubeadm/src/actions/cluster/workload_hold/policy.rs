@@ -1,13 +1,14 @@
 //! The admission policy that keeps Pods from getting a node, and CronJobs from piling up Jobs.
 
-use cluster::artifacts::object::KUBE_PUBLIC;
+use cluster::artifacts::object::{KUBE_PUBLIC, KUBE_SYSTEM};
 use cluster::kube::{ApiError, Deadline, ObjectPath, Poll};
 use serde_json::{Value, json};
 
 use super::PatientClient;
 use crate::actions::error::ChangeError;
 use crate::observed::workload_hold::{
-    ADMISSION_API, DEFAULT_NAMESPACE, NAME, POLICY_BINDING, PREFIXES_ANNOTATION, WorkloadHold,
+    ADMISSION_API, CLOUD_CONTROLLERS, DEFAULT_NAMESPACE, NAME, POLICY_BINDING, PREFIXES_ANNOTATION,
+    WorkloadHold,
 };
 
 /// What the API server responds to a request that the policy refuses.
@@ -69,7 +70,12 @@ pub(super) fn policy(hold: &WorkloadHold) -> Value {
         );
         json!({ "name": format!("not-{}", prefix.trim_end_matches('-')), "expression": expression })
     };
-    let conditions: Vec<Value> = hold.exempt_prefixes.iter().map(lacks_prefix).collect();
+    let expression = format!(
+        "request.namespace != '{KUBE_SYSTEM}' || object.metadata.name.matches('{}')",
+        CLOUD_CONTROLLERS.join("|")
+    );
+    let of_cloud = json!({ "name": "cloud-controllers", "expression": expression });
+    let conditions: Vec<Value> = hold.exempt_prefixes.iter().map(lacks_prefix).chain([of_cloud]).collect();
     json!({
         "apiVersion": ADMISSION_API,
         "kind": "ValidatingAdmissionPolicy",
@@ -84,7 +90,10 @@ pub(super) fn policy(hold: &WorkloadHold) -> Value {
 }
 
 fn binding(hold: &WorkloadHold) -> Value {
-    let held = json!({ "key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": hold.exempt_namespaces });
+    // In `kube-system`, the policy decides by a Pod's name. A selector may not have an empty list.
+    let exempt = Vec::from_iter(hold.exempt_namespaces.iter().filter(|name| *name != KUBE_SYSTEM));
+    let held = (!exempt.is_empty())
+        .then(|| json!({ "key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": exempt }));
     json!({
         "apiVersion": ADMISSION_API,
         "kind": POLICY_BINDING,
@@ -92,7 +101,7 @@ fn binding(hold: &WorkloadHold) -> Value {
         "spec": {
             "policyName": NAME,
             "validationActions": ["Deny"],
-            "matchResources": { "namespaceSelector": { "matchExpressions": [held] } },
+            "matchResources": { "namespaceSelector": { "matchExpressions": held.as_slice() } },
         },
     })
 }

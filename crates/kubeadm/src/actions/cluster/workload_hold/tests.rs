@@ -101,9 +101,20 @@ fn only_the_pods_of_the_plugin_are_exempt_in_default() {
     );
     let expression = "request.namespace != 'default' || !object.metadata.name.startsWith('cilium-')";
     assert_eq!(
-        policy::policy(&hold)["spec"]["matchConditions"],
-        json!([{ "name": "not-cilium", "expression": expression }])
+        policy::policy(&hold)["spec"]["matchConditions"][0],
+        json!({ "name": "not-cilium", "expression": expression })
     );
+}
+
+#[test]
+fn the_controllers_of_clouds_are_held_in_kube_system_too() {
+    let names = [
+        "aws-cloud-controller-manager-x7k2p",
+        "ebs-csi-controller-5d9-x7k2p",
+        "coredns-5d9-x7k2p",
+        "kube-proxy-x7k2p",
+    ];
+    assert_eq!(names.map(|name| hold().covers_pod("kube-system", name)), [true, true, false, false]);
 }
 
 #[test]
