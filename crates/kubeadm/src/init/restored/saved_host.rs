@@ -9,6 +9,7 @@ use host::{Diagnostic, HostError, Observe};
 use serde::{Deserialize, Serialize};
 
 use crate::actions::unit::saved::SavedTimer;
+use crate::notes::Note;
 use crate::observed::manifest::Manifest;
 use crate::observed::node_files::is_of_machines;
 use crate::observed::pod_user::PodUser;
@@ -22,6 +23,9 @@ use crate::{Context, Event};
 pub struct SavedHost {
     pub(super) owners: Vec<SavedOwner>,
     timers: Vec<SavedTimer>,
+    /// The administrator has turned local backups off.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    lacks_local_backups: bool,
 }
 
 /// A path that belongs to the user or to a group of a component.
@@ -35,10 +39,15 @@ pub(super) struct SavedOwner {
 
 impl SavedHost {
     /// Observes this host, of which a backup has these files.
-    pub fn observe(host: &dyn Observe, files: &[PathBuf]) -> Result<Self, HostError> {
+    pub fn observe(context: Context<'_>, files: &[PathBuf]) -> Result<Self, HostError> {
+        let host = context.host;
         let manifests = Component::ALL.into_iter().filter_map(|it| Manifest::read(host, it).transpose());
         let manifests = manifests.collect::<Result<Vec<_>, _>>()?;
-        Ok(Self { owners: observe_owners(host, &manifests, files)?, timers: SavedTimer::observe_all(host)? })
+        Ok(Self {
+            owners: observe_owners(host, &manifests, files)?,
+            timers: SavedTimer::observe_all(host)?,
+            lacks_local_backups: Note::LocalBackupsOff.of(context).exists(host),
+        })
     }
 
     /// The text of the file.
@@ -62,6 +71,14 @@ impl SavedHost {
             DOCTOR_TIMER => alerts,
             _ => true,
         };
+        if self.lacks_local_backups
+            && let Err(error) = Note::LocalBackupsOff.of(context).save_bytes(context.host, b"")
+        {
+            context.tell(Event::unfinished(format!(
+                "local backups are on again: {}",
+                Diagnostic::of(&error).one_line()
+            )));
+        }
         for timer in self.timers.iter().filter(is_wanted) {
             if let Err(error) = timer.install(context.host) {
                 let diagnostic = Diagnostic::of(&error);

@@ -198,7 +198,8 @@ fn only_the_owners_that_a_manifest_names_are_saved() {
     for (file, user) in files.iter().zip([998, 1000]) {
         machine.file(file.to_str().unwrap(), "").owned(file.to_str().unwrap(), user, 0, 0o644);
     }
-    let owners = SavedHost::observe(&machine, &files).unwrap().owners;
+    let owners =
+        Testbed::new(machine).run(async |context| SavedHost::observe(context, &files).unwrap().owners).0;
     assert_eq!(
         Vec::from_iter(owners.iter().map(|it| (&it.path, it.user, it.mode))),
         [(&files[0], 998, 0o640)]

@@ -119,7 +119,7 @@ pub(crate) async fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<Path
     let (mut kept, left) = collect(host, &manifests.collect::<Result<Vec<_>, _>>()?)?;
     kept.extend(kept::node_files(host, &kept)?);
     kept::drop_personal_copies(host, &mut kept)?;
-    let saved_host = SavedHost::observe(host, &Vec::from_iter(kept.iter().map(Kept::path_on_node)))?;
+    let saved_host = SavedHost::observe(context, &Vec::from_iter(kept.iter().map(Kept::path_on_node)))?;
     kept.push(Kept::generated(restored::saved_host(context), &saved_host.render()));
     // The manifests must not come back in their own place: they name this machine. `init` gives them another name and address.
     for component in Component::ALL.into_iter().filter(|it| host.exists(it.manifest().as_ref())) {
