@@ -16,8 +16,8 @@ use crate::render::table;
 
 const WORKLOADS_STAY_STOPPED: &str = "The workloads stay stopped, because they have the original's Secrets and would act on its \
     databases, DNS zones and volumes. The command that starts them is printed at the end.\n\
-    All Pods in kube-system and in the namespaces of the Pod network do start, cloud controllers and CSI drivers too, so use an \
-    isolated network.";
+    The Pods in kube-system and in the namespaces of the Pod network do start, except for known controllers of clouds and storage. \
+    If you run your own there, use an isolated network.";
 
 /// What the question says about the workloads of a practice run, or of a twin that gets a backup.
 pub(super) fn consequences(remains: &Remains, course: &Course, wish: &RestoreWish) -> Option<&'static str> {
