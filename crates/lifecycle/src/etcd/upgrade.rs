@@ -22,6 +22,7 @@ use super::CreateError;
 use super::create::{
     MemberHost, connect, endpoints_of, files_of_client, peer_url_of, serving, wait_until_all_vote,
 };
+use crate::backup::{self, Irreversible};
 
 /// The options of `etcd upgrade`.
 #[derive(Clone, Debug)]
@@ -74,6 +75,7 @@ async fn upgrade_members(
     let ignored = &config.node_registration.ignore_preflight_errors;
     let is_chosen = matches!(&config.cluster.etcd, Etcd::Local(etcd) if !etcd.image.image_tag.is_empty());
     check_etcd_versions(context, &versions, (wanted, is_chosen), members, ignored)?;
+    backup::before(context, Irreversible::Upgrade).await?;
     for host in silent.iter().chain(&others) {
         let target = host.destination();
         remote::put(context.host, &target, &[], "", &replace(&image, is_silent(host)))?;
