@@ -4,6 +4,8 @@ use std::cell::{Cell, RefCell};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::sync::mpsc::sync_channel;
+use std::thread;
 
 use host::{HostError, Observe};
 use pki::{AGE_MAGIC, BackupKey, SEALED_MAGIC, SealedReader, StreamError, seek_offset};
@@ -13,6 +15,8 @@ use super::{SnapshotError, TrailingHash};
 
 /// The chunk size for reading and hashing. All other tasks are blocked during one chunk.
 const PART: usize = 256 << 10;
+/// The number of chunks that may wait to be hashed.
+const QUEUED_PARTS: usize = 4;
 
 /// A file with a snapshot.
 pub struct Source<'a> {
@@ -168,19 +172,30 @@ impl<'a> Source<'a> {
         &self,
         mut take: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<String, E> {
-        let mut hash = TrailingHash::default();
+        // Hashing takes about as long as reading and decrypting, so it has a thread of its own.
+        let (parts, received) = sync_channel::<Vec<u8>>(QUEUED_PARTS);
+        let hashing = thread::spawn(move || {
+            let mut hash = TrailingHash::default();
+            received.iter().for_each(|part| hash.update(&part));
+            hash.finish()
+        });
         let mut offset = 0;
         while offset < self.size {
             let part = self.read(offset, PART)?;
             if part.is_empty() {
                 break;
             }
-            hash.update(&part);
             take(&part)?;
             offset += part.len() as u64;
+            // Only a thread that has panicked refuses a part, and then there is no hash.
+            let _ = parts.send(part);
             tokio::task::yield_now().await;
         }
-        Ok(hash.finish().ok_or_else(|| SnapshotError::Altered { path: self.path.clone() })?)
+        drop(parts);
+        Ok(hashing
+            .join()
+            .unwrap_or_default()
+            .ok_or_else(|| SnapshotError::Altered { path: self.path.clone() })?)
     }
 
     /// Verifies the trailing hash, and returns it.
