@@ -17,7 +17,6 @@ mod jobs;
 mod memory;
 mod private_keys;
 mod progress;
-mod requirements;
 mod story;
 
 use std::process::ExitCode;

@@ -1,4 +1,4 @@
-//! What the results page says of scenarios, campaigns and requirements.
+//! What the results page says of scenarios and campaigns.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -8,12 +8,11 @@ use crate::commands::all::has_passed_whole;
 use crate::commands::campaigns::CAMPAIGNS;
 use crate::commands::together::{ClaimOutcome, Scenario, ScenarioVerdict};
 use crate::error::Error;
-use crate::requirements::Requirements;
 
 const PASSED: &str = "passed";
 const PASSED_WITH_EARLIER_SETUP: &str = "passed with an earlier setup";
 
-/// The counts of claims and requirements, and the scenarios and campaigns by their verdicts.
+/// The counts of claims, and the scenarios and campaigns by their verdicts.
 pub fn render() -> Result<String, Error> {
     let (mut rows, mut outcomes) = (BTreeMap::<_, [Vec<String>; 2]>::new(), Vec::new());
     for scenario in Scenario::all()? {
@@ -37,10 +36,6 @@ pub fn render() -> Result<String, Error> {
             names_or_count(verdict, &scenarios),
             campaigns.join(", ")
         );
-    }
-    text.push_str("\n| [requirements](../tests/requirements.toml) | |\n|---|---|\n");
-    for (state, count) in Requirements::load()?.counts()? {
-        let _ = writeln!(text, "| {state} | {count} |");
     }
     Ok(text)
 }

@@ -162,14 +162,6 @@ pub fn has_passed_whole(campaign: &str) -> Result<bool, Error> {
         && due(&plan, Selection::Whole, &record, |_| true).is_empty())
 }
 
-/// Whether the latest run of one part of a campaign has passed. `None` unless exactly one part has this beginning.
-pub fn has_part_passed(campaign: &str, beginning: &str) -> Result<Option<bool>, Error> {
-    let mut parts = Plan::read()?.remove(campaign).unwrap_or_default().parts(Selection::Whole);
-    parts.retain(|part| part.starts_with(beginning));
-    let [part] = &parts[..] else { return Ok(None) };
-    Ok(Some(Record::of(campaign)?.parts.iter().any(|it| it.arguments == *part && it.has_passed())))
-}
-
 /// Records how a part has ended. A campaign that has passed whole replaces its earlier samples, but not the check of a release.
 fn add(record: &mut Record, part: Part, plan: &Plan) {
     let (planned, is_sample) = (plan.planned(), part.sample);

@@ -6,7 +6,6 @@ mod lints;
 mod other_tools;
 pub mod releases;
 mod report;
-mod requirements;
 mod unit;
 
 use std::panic::resume_unwind;
@@ -34,7 +33,7 @@ pub const FLAGS: &[Flag] = &[
     Flag {
         name: "--only",
         value: Some("PART"),
-        help: "lints, unit, differential or end-to-end (default: all of them and the requirements)",
+        help: "lints, unit, differential or end-to-end (default: all of them)",
     },
     Flag {
         name: "--scenario",
@@ -107,9 +106,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         });
         report.take_in(compared?);
         report.take_in(tried?);
-        if only.is_none() {
-            requirements::check(&mut report)?;
-        }
     }
     report.write()?;
     report.failures().for_each(|name| println!("failed: {name}"));

@@ -44,17 +44,6 @@ impl Report {
         self.0.extend(other.0);
     }
 
-    /// Whether a test ran and passed.
-    pub fn has_passed(&self, name: &str) -> bool {
-        self.0.get(name) == Some(&Outcome::Passed)
-    }
-
-    /// Whether at least one test with this name prefix ran, and all of them passed.
-    pub fn have_passed(&self, beginning: &str) -> bool {
-        let mut outcomes = self.0.iter().filter(|(name, _)| name.starts_with(beginning)).peekable();
-        outcomes.peek().is_some() && outcomes.all(|(_, outcome)| *outcome == Outcome::Passed)
-    }
-
     /// The names of the failed tests.
     pub fn failures(&self) -> impl Iterator<Item = &str> {
         let failed = self.0.iter().filter(|(_, outcome)| **outcome != Outcome::Passed);
