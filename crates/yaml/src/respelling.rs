@@ -22,22 +22,17 @@ pub(crate) fn may_be_misread(text: &str) -> bool {
 
 /// Returns a document in the spelling of YAML 1.2. Each syntax error takes one pass, which is paid from `bytes_left`.
 pub(crate) fn respell(mut text: String, bytes_left: &mut usize) -> String {
-    // If a quote is never closed, the error at its first unindented line is the helpful one.
-    let mut before_indenting = None;
     while let Some(rest) = bytes_left.checked_sub(text.len()) {
         *bytes_left = rest;
         let Scan { mut edits, error, is_in_brackets } = scan(&text);
         if edits.is_empty() {
             let Some(error) = error else { return text };
             let Some(edit) = edit_for(&error, &text, is_in_brackets) else { break };
-            if is_unindented_quote(&error) {
-                before_indenting.get_or_insert_with(|| text.clone());
-            }
             edits.push(edit);
         }
         text = edited(&text, edits);
     }
-    before_indenting.unwrap_or(text)
+    text
 }
 
 /// What one pass of the parser has found, up to the first error.
@@ -75,17 +70,12 @@ fn with_colon(text: &str, value: &str, span: Span) -> Option<Edit> {
         .then(|| (start..end + 1, format!("'{}:'", value.replace('\'', "''"))))
 }
 
-fn is_unindented_quote(error: &ScanError) -> bool {
-    matches!(error.kind(), ErrorKind::InvalidQuotedScalarIndent | ErrorKind::TabInIndentation)
-}
-
 /// The edit that removes an error, if go-yaml does not see one.
 fn edit_for(error: &ScanError, text: &str, is_in_brackets: bool) -> Option<Edit> {
     let offset = error.marker().byte_offset()?;
     let rest = text.get(offset..)?;
     let space_at = |offset: usize| (offset..offset, " ".to_owned());
     match error.kind() {
-        _ if is_unindented_quote(error) => indented(text, offset),
         ErrorKind::TabInBlockIndentation if is_in_brackets => indented(text, offset),
         // The header of a block scalar may stand right below its key.
         ErrorKind::SimpleKeyExpected | ErrorKind::InvalidSimpleKey if rest.starts_with(['|', '>']) => {

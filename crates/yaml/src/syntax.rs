@@ -5,8 +5,9 @@
 //! spaces and colons, wrong indentation, unclosed quotes and brackets. Corresponds to `parser.fail` in
 //! `decode.go` of go-yaml v2.
 
-use granit_parser::{ErrorKind, Marker, ScanError};
+use granit_parser::{ErrorKind, Marker, Parser, ScanError};
 
+use crate::builder::parser_options;
 use crate::error::{ParseError, Reference};
 use crate::node::Span;
 
@@ -123,6 +124,14 @@ pub(crate) fn is_found_by_parser(error: &ScanError) -> bool {
     matches!(Explanation::of(error.kind(), None).line, Line::Before | Line::BeforeEnd)
 }
 
+/// The error of a strict parser for a quoted text that continues on an unindented line.
+fn unindented_quote(text: &str) -> Option<ScanError> {
+    let mut options = parser_options();
+    options.strict_indentation = true;
+    let error = Parser::new_from_str_with_options(text, options).find_map(Result::err)?;
+    matches!(error.kind(), ErrorKind::InvalidQuotedScalarIndent).then_some(error)
+}
+
 /// Turns an error of the parser into ours; `open` is the innermost open bracket.
 pub(crate) fn explain(error: &ScanError, text: &str, first_line: usize, open: Option<char>) -> ParseError {
     let mark = *error.marker();
@@ -138,6 +147,12 @@ pub(crate) fn explain(error: &ScanError, text: &str, first_line: usize, open: Op
             if let Some(error) = surrogate_error(text, rest, mark, first_line) {
                 return error;
             }
+        }
+        // A quote that was never closed has ended at the beginning of the next one.
+        ErrorKind::InvalidTrailingDoubleQuotedScalar | ErrorKind::InvalidTrailingSingleQuotedScalar
+            if let Some(unindented) = unindented_quote(text) =>
+        {
+            return explain(&unindented, text, first_line, open);
         }
         ErrorKind::RecursionLimitExceeded => return ParseError::TooDeep { span: place },
         ErrorKind::ExpectedBlockMappingKey
@@ -312,7 +327,7 @@ impl Explanation {
                 Line::NextToken,
             ),
             Kind::TabInPlainScalar => (TAB, "found a tab character that violates indentation", Line::NextTab),
-            Kind::TabAtBlockScalarStart => (TAB, TAB_FOR_SPACE, Line::NextTab),
+            Kind::TabAtBlockScalarStart => (TAB, TAB_FOR_SPACE, Line::Here),
             Kind::TabInBlockIndentation | Kind::TabNotAllowed => (TAB, NO_TOKEN, Line::Here),
             Kind::UnexpectedCharacter { character: '%' } => (
                 "no value can start with `%`; put it in quotes, or fill in the template first if `{%` is part of one",

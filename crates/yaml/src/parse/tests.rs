@@ -56,8 +56,7 @@ fn known_differences_are_these() {
     check("{a:}", &json!({"a": null})); // {"a:": null}
     check(r#"a: "\/""#, &json!({"a": "/"})); // found unknown escape character
     check("a: b\n\t\nc: d\n", &json!({"a": "b", "c": "d"})); // found a tab character that violates indentation
-    for accepted_by_the_reference in ["{a: fd00::}", "[-, b]", "a: \"b\nc\"\n", "a: \"b\n\tc\"\n", "{a: 1}}"]
-    {
+    for accepted_by_the_reference in ["{a: fd00::}", "[-, b]", "{a: 1}}"] {
         parse(accepted_by_the_reference).expect_err(accepted_by_the_reference);
     }
 }
@@ -117,8 +116,7 @@ fn errors_name_place_reason_and_remedy() {
     );
     check_error(
         "a: 1\nb: \"x\nc: 2\n",
-        "line 3, column 1: the quote is not closed before this line; close it, or indent the lines that continue \
-         the text",
+        "line 2, column 4: the quote is never closed",
         "yaml: line 4: found unexpected end of stream",
     );
     check_error(
