@@ -2,6 +2,8 @@
 //!
 //! Corresponds to the error texts of go-yaml v2, sigs.k8s.io/yaml and sigs.k8s.io/json.
 
+use unicode_general_category::{GeneralCategory, get_general_category};
+
 use crate::builder::MAX_DEPTH;
 use crate::error::ParseError;
 use crate::node::Value;
@@ -66,12 +68,20 @@ pub(crate) fn go_syntax(value: &Value) -> String {
 }
 
 /// Quotes as Go's `strconv.Quote`.
-pub(crate) fn quote(text: &str) -> String {
-    let mut quoted = String::with_capacity(text.len() + 2);
-    quoted.push('"');
+pub fn quote(text: &str) -> String {
+    quote_with('"', text)
+}
+
+/// Quotes a character as Go's `%q`.
+pub fn quote_char(character: char) -> String {
+    quote_with('\'', character.encode_utf8(&mut [0; 4]))
+}
+
+fn quote_with(mark: char, text: &str) -> String {
+    let mut quoted = String::from(mark);
     for character in text.chars() {
         match character {
-            '"' => quoted.push_str("\\\""),
+            _ if character == mark => quoted.extend(['\\', mark]),
             '\\' => quoted.push_str("\\\\"),
             '\u{7}' => quoted.push_str("\\a"),
             '\u{8}' => quoted.push_str("\\b"),
@@ -82,14 +92,24 @@ pub(crate) fn quote(text: &str) -> String {
             '\u{b}' => quoted.push_str("\\v"),
             ' '..='~' => quoted.push(character),
             '\0'..='\u{7f}' => quoted.push_str(&format!("\\x{:02x}", u32::from(character))),
-            // Like Go, Rust escapes exactly the characters that are not printable.
-            _ if character.escape_debug().count() == 1 => quoted.push(character),
+            _ if is_printable(character) => quoted.push(character),
             '\u{80}'..='\u{ffff}' => quoted.push_str(&format!("\\u{:04x}", u32::from(character))),
             _ => quoted.push_str(&format!("\\U{:08x}", u32::from(character))),
         }
     }
-    quoted.push('"');
+    quoted.push(mark);
     quoted
+}
+
+/// Go's `unicode.IsPrint`, for a character that is not ASCII.
+fn is_printable(character: char) -> bool {
+    use GeneralCategory::{
+        Control, Format, LineSeparator, ParagraphSeparator, PrivateUse, SpaceSeparator, Unassigned,
+    };
+    !matches!(
+        get_general_category(character),
+        Control | Format | PrivateUse | Unassigned | SpaceSeparator | LineSeparator | ParagraphSeparator
+    )
 }
 
 /// The most unknown fields that kubeadm lists.

@@ -45,7 +45,7 @@ pub use budget::{MAX_NODES, MAX_STREAM_BYTES};
 pub use decode::{Decoded, decode, decode_node};
 pub use emit::{to_string, to_string_of};
 pub use error::ParseError;
-pub use go_text::strict_error_text;
+pub use go_text::{quote as go_quote, quote_char as go_quote_char, strict_error_text};
 pub use node::{Entry, Node, Span, Value};
 pub use parse::{Document, DuplicateKey, MAX_BYTES, parse, parse_documents};
 pub use problem::{Problem, ProblemKind};

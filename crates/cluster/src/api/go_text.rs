@@ -1,35 +1,6 @@
 //! Formats values like Go's `%q` and `%v`, which kubeadm's messages use.
 
-/// Quotes a text as `strconv.Quote` does.
-pub fn quote(text: &str) -> String {
-    let mut quoted = String::with_capacity(text.len() + 2);
-    quoted.push('"');
-    for c in text.chars() {
-        match c {
-            '"' | '\\' => quoted.extend(['\\', c]),
-            '\u{7}' => quoted.push_str("\\a"),
-            '\u{8}' => quoted.push_str("\\b"),
-            '\u{b}' => quoted.push_str("\\v"),
-            '\u{c}' => quoted.push_str("\\f"),
-            '\n' => quoted.push_str("\\n"),
-            '\r' => quoted.push_str("\\r"),
-            '\t' => quoted.push_str("\\t"),
-            ' '..='~' => quoted.push(c),
-            '\0'..='\u{7f}' => quoted.push_str(&format!("\\x{:02x}", u32::from(c))),
-            _ if prints(c) => quoted.push(c),
-            '\u{80}'..='\u{ffff}' => quoted.push_str(&format!("\\u{:04x}", u32::from(c))),
-            _ => quoted.push_str(&format!("\\U{:08x}", u32::from(c))),
-        }
-    }
-    quoted.push('"');
-    quoted
-}
-
-/// Whether a character is printable. Go and Rust both escape unprintable characters. Rust also escapes a
-/// combining character at the start of a string, hence the leading `a`.
-fn prints(c: char) -> bool {
-    format!("a{c}").escape_debug().count() == 2
-}
+pub use yaml::go_quote as quote;
 
 /// A list as `%v` prints it: `[a b]`.
 pub fn list<T: AsRef<str>>(items: &[T]) -> String {
