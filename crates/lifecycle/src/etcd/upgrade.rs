@@ -14,6 +14,7 @@ use kubeadm::Context;
 use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::remote;
 use kubeadm::config::settings::{Flags, Labels, Runtimes, load_or_default};
+use kubeadm::context::backup_first::BackupFirst;
 use kubeadm::context::event::Item;
 use kubeadm::situation::{Operation, Permit};
 use kubeadm::upgrade::check_etcd_versions;
@@ -22,7 +23,6 @@ use super::CreateError;
 use super::create::{
     MemberHost, connect, endpoints_of, files_of_client, peer_url_of, serving, wait_until_all_vote,
 };
-use crate::backup::{self, Irreversible};
 
 /// The options of `etcd upgrade`.
 #[derive(Clone, Debug)]
@@ -34,14 +34,18 @@ pub struct UpgradeRequest {
 
 /// Gives each member the configured image, and waits until all are healthy before the next. A member that does not come back is
 /// rolled back to its previous image. Returns the new image.
-pub async fn upgrade(context: Context<'_>, request: &UpgradeRequest) -> Result<String, CreateError> {
+pub async fn upgrade(
+    context: Context<'_>,
+    request: &UpgradeRequest,
+    backup: BackupFirst<'_>,
+) -> Result<String, CreateError> {
     let labels = if request.config.is_some() { Labels::Resolved } else { Labels::OfNoConsequence };
     let (file, runtimes) = (request.config.as_deref(), Runtimes::OfNoConsequence);
     let config = load_or_default(context, file, Flags::default(), labels, runtimes).await?;
     let Etcd::Local(_) = &config.cluster.etcd else { return Err(CreateError::External) };
     let permit = Permit::on_host(context, Operation::EtcdUpgrade)?;
     Disruption::during(context, &permit, &Outage::of_members(), async |_| {
-        upgrade_members(context, request, &config).await
+        upgrade_members(context, request, &config, backup).await
     })
     .await
 }
@@ -50,6 +54,7 @@ async fn upgrade_members(
     context: Context<'_>,
     request: &UpgradeRequest,
     config: &InitConfiguration,
+    backup: BackupFirst<'_>,
 ) -> Result<String, CreateError> {
     let image = etcd_image(&config.cluster);
     let files = files_of_client(&config.cluster);
@@ -75,7 +80,7 @@ async fn upgrade_members(
     let ignored = &config.node_registration.ignore_preflight_errors;
     let is_chosen = matches!(&config.cluster.etcd, Etcd::Local(etcd) if !etcd.image.image_tag.is_empty());
     check_etcd_versions(context, &versions, (wanted, is_chosen), members, ignored)?;
-    backup::before(context, Irreversible::Upgrade).await?;
+    backup.await?;
     for host in silent.iter().chain(&others) {
         let target = host.destination();
         remote::put(context.host, &target, &[], "", &replace(&image, is_silent(host)))?;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use cluster::artifacts::etcd_overrides::{ARGUMENT, for_events};
 use host::Code;
 use kubeadm::observed::etcd::access::EtcdPurpose;
+use lifecycle::backup::{self, Irreversible};
 use lifecycle::etcd::CreateError;
 use lifecycle::etcd::create::{CreateRequest, Created, MemberHost, create};
 use lifecycle::etcd::upgrade::{UpgradeRequest, upgrade};
@@ -34,7 +35,8 @@ fn config(command: &Command<'_>) -> Option<PathBuf> {
 
 pub fn run_upgrade(command: &Command<'_>) -> Result<(), Failure> {
     let request = UpgradeRequest { hosts: hosts(command)?, config: config(command) };
-    let image = wait(upgrade(command.context, &request))?.map_err(|e| match &e {
+    let backup = backup::before(command.context, Irreversible::Upgrade);
+    let image = wait(upgrade(command.context, &request, backup))?.map_err(|e| match &e {
         CreateError::Unfit(findings) => Failure::preflight("preflight", findings),
         other => Failure::of(other),
     })?;
