@@ -24,7 +24,7 @@ pub(super) struct NodeFiles {
     read_by_components: Vec<SavedFile>,
     /// The administrator's own static Pods, their configuration, and other files in `/etc/kubernetes`.
     of_administrator: Vec<SavedFile>,
-    /// The links in `/etc/kubernetes`, each with its target.
+    /// The links, each with its target.
     links: BTreeMap<PathBuf, PathBuf>,
 }
 
@@ -65,8 +65,15 @@ impl NodeFiles {
         let layout = NodeLayout::observe(host);
         for kept in &backup.node_files {
             let path = kept.path_on_node();
-            if matches!(layout.role_of(&path), FileRole::Kubeconfig(_) | FileRole::KubeletCertificate) {
-                self.add(path, kept);
+            match layout.role_of(&path) {
+                FileRole::Kubeconfig(_) => self.add(path, kept),
+                // The kubelet replaces its certificate only if this path is a link.
+                FileRole::KubeletCertificate => {
+                    let target = path.with_file_name("kubelet-client-restored.pem");
+                    self.add(target.clone(), kept);
+                    self.links.insert(path, target);
+                }
+                _ => {}
             }
         }
     }
