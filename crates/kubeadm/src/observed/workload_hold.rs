@@ -68,7 +68,7 @@ impl WorkloadHold {
     }
 
     /// Whether this Pod is kept from starting.
-    pub(crate) fn covers_pod(&self, namespace: &str, name: &str) -> bool {
+    pub fn covers_pod(&self, namespace: &str, name: &str) -> bool {
         let has_prefix = self.exempt_prefixes.iter().any(|prefix| name.starts_with(prefix));
         let is_cloud_controller =
             namespace == KUBE_SYSTEM && CLOUD_CONTROLLERS.iter().any(|part| name.contains(part));

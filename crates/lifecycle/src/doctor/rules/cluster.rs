@@ -1,5 +1,6 @@
 //! Rules for other faults that keep Pods from being created, started or reached.
 
+use cluster::artifacts::object::KUBE_SYSTEM;
 use std::net::IpAddr;
 
 use cluster::artifacts::addons::windows::KUBE_PROXY_WINDOWS;
@@ -232,7 +233,8 @@ fn pods(look: &Look<'_>) -> Vec<Fault> {
     let all = look.objects.iter().flat_map(|objects| objects.pods.iter().flatten());
     let failing = all.filter(|pod| {
         let is_other = OTHERS.contains(&pod.app.as_str()) || pod.is_of_control_plane;
-        !is_other && !pod.is_over && age(pod.created, look.now) > PENDING_GRACE_PERIOD
+        let is_held = workload_hold(look).is_some_and(|hold| hold.covers_pod(KUBE_SYSTEM, &pod.name));
+        !is_other && !is_held && !pod.is_over && age(pod.created, look.now) > PENDING_GRACE_PERIOD
     });
     let fault = |SystemPod { name, node, trouble, .. }: &SystemPod| {
         let message = format!("Pod {name} in kube-system is not ready");
