@@ -12,7 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use super::proof::Flaw;
 use super::sender::has_leader;
-use super::{BackupError, Destination, Location, Occasion, Ownership, Schedule, local, send, snapshot_timer};
+use super::{
+    BackupError, Destination, Location, Occasion, Ownership, Schedule, cluster_uid, local, send,
+    snapshot_timer,
+};
 
 /// An irreversible step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -132,6 +135,13 @@ async fn take(
         }
         None => Destination::Once(local::default_schedule(context).await?),
     };
+    // A folder of the cluster that has taken the place of a lost one would make later restores ask which is meant.
+    if (location, step) == (Location::Remote, Irreversible::Restore)
+        && let Some(scheduled) = destination.scheduled_cluster()
+        && cluster_uid(context).await.is_some_and(|running| running != scheduled)
+    {
+        return Ok(BackupBefore::default());
+    }
     let key = destination.schedule().ok_or(BackupError::NoSchedule)?.key_file(context);
     let occasion = if step == Irreversible::Restore { Occasion::BeforeRestore } else { Occasion::Now };
     let sent = send(context, &destination, &key, occasion, Ownership::Respect).await?;
