@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 use super::links::files;
 use super::{in_tree, read};
 
-/// The names of crates, directories and modules that are not part of the product.
-const ONLY_FOR_TESTS: [&str; 8] =
-    ["examples", "fake", "golden", "hostile", "stand-in", "testbed", "testdata", "tests"];
+/// The names of directories and modules that are not part of the product.
+const ONLY_FOR_TESTS: [&str; 6] = ["examples", "fake", "golden", "testbed", "testdata", "tests"];
 /// The description of a systemd unit. Rewording it would change a file on existing nodes.
 const EXCEPTION: &str = "Tries the newest copy of the cluster in a sandbox";
 

@@ -14,7 +14,7 @@ const WORK: &str = "target/fuzz/work";
 
 /// The limits that a parser must keep for any input: seconds for one input, and memory in MiB.
 const LIMITS: [&str; 2] = ["-timeout=10", "-rss_limit_mb=256"];
-/// Longer inputs find little more. The tests of `crates/hostile` include inputs of the maximum file size.
+/// Longer inputs find little more. The tests of `tests/hostile` include inputs of the maximum file size.
 const LENGTH: &str = "-max_len=16384";
 
 /// The number of lines at the end of libFuzzer's log that show why it stopped.

@@ -1,6 +1,6 @@
 //! `cargo xtask campaign fuzz`: searches for inputs that make a parser fail.
 //!
-//! The parsers under test and their invariants are in `crates/hostile`.
+//! The parsers under test and their invariants are in `tests/hostile`.
 
 mod build;
 mod hunt;
