@@ -16,7 +16,6 @@ pub mod encryption;
 pub mod endpoint;
 pub mod etcd;
 pub mod function_check;
-pub mod hard_way;
 pub mod kubelet_serving;
 pub mod machine;
 pub mod maintenance;
@@ -30,10 +29,7 @@ pub mod repair;
 pub mod restore;
 pub mod rotation;
 pub mod sandbox;
-pub mod selfhosting;
 pub mod settings;
-pub mod simulated_nodes;
 pub mod status;
 #[cfg(test)]
 mod testbed;
-pub mod zones;

@@ -17,7 +17,18 @@ use kubeadm::notes::Note;
 use sources::{code_of, sources};
 
 /// `cluster`, which defines these names, and the crates that use it.
-const CRATES: [&str; 6] = ["cluster", "kubeadm", "lifecycle", "fleet", "conformance", "kubewright"];
+const CRATES: [&str; 10] = [
+    "cluster",
+    "kubeadm",
+    "lifecycle",
+    "fleet",
+    "conformance",
+    "selfhosting",
+    "hard-way",
+    "zones",
+    "simulated-nodes",
+    "kubewright",
+];
 const PORTS: &str = "cluster/src/ports.rs";
 const DIFFERENCES: &str = "kubeadm/src/context/difference.rs";
 /// This file may compare the name that the program was called by, because it chooses the name to print.

@@ -4,9 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cluster::artifacts::static_pod::Component;
 use host::diagnostic::ExitStatus;
-use host::files::FileSpec;
 use host::{Code, Explain, HostError};
-use pki::{Certificate, PublicKeyPin};
 use thiserror::Error;
 
 use super::manifest::Manifest;
@@ -57,40 +55,6 @@ pub fn static_manifest(context: Context<'_>, component: Component) -> Option<Man
         )
     };
     Manifest::read(context.host, component).ok()?.or_else(saved)
-}
-
-/// The file with the CA hashes of the cluster that the saved manifests belong to.
-pub fn pins(context: Context<'_>) -> PathBuf {
-    directory(context).join("ca-cert-hashes")
-}
-
-/// The current content of the client CA file that the saved API server manifest names.
-fn authorities(context: Context<'_>) -> Result<Vec<Certificate>, HostError> {
-    let component = Component::KubeApiServer;
-    let Some(kept) = context.host.read(&kept(context, component))? else { return Ok(Vec::new()) };
-    let manifest = Manifest::parse(&String::from_utf8_lossy(&kept), component);
-    let Some(path) = manifest.as_ref().and_then(|manifest| manifest.argument("client-ca-file")) else {
-        return Ok(Vec::new());
-    };
-    let pem = context.host.read(Path::new(path))?.unwrap_or_default();
-    Ok(Certificate::parse_all_pem(&pem).unwrap_or_default())
-}
-
-/// Records which cluster the saved manifests belong to.
-pub fn note_cluster(context: Context<'_>) -> Result<(), HostError> {
-    let pins =
-        authorities(context)?.into_iter().map(|authority| format!("{}\n", authority.public_key().pin()));
-    let pins: String = pins.collect();
-    context.host.write_file(&FileSpec::new(&self::pins(context), 0o600, pins.as_bytes()))
-}
-
-/// Whether this node still belongs to the cluster of the saved manifests. One matching CA is enough, because during a rotation
-/// nodes also have the old one. Earlier releases recorded no hashes.
-pub fn is_of_this_cluster(context: Context<'_>) -> Result<bool, HostError> {
-    let noted = context.host.read(&pins(context))?.unwrap_or_default();
-    let noted: Vec<PublicKeyPin> =
-        String::from_utf8_lossy(&noted).lines().filter_map(|pin| pin.parse().ok()).collect();
-    Ok(noted.is_empty() || PublicKeyPin::check_any(&noted, &authorities(context)?).is_ok())
 }
 
 /// Renders a component's static Pod so that a second server can listen on the same port.

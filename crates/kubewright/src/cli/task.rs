@@ -3,7 +3,7 @@
 //! Each runnable row of the tree names a task, and `commands` matches them without a fallback. So a command without code does not
 //! compile, and two spellings can share one task.
 
-use lifecycle::hard_way::Chosen;
+use hard_way::Chosen;
 
 /// What a command line asks to be done. A phase has the task of its workflow.
 #[derive(Clone, Copy, Debug)]

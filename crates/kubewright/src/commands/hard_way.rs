@@ -1,7 +1,7 @@
 //! `hard-way`: a worker step by step.
 
+use hard_way::{Arrival, Chosen, WorkerRequest, run as carry_out, show};
 use host::{Code, ShellWord};
-use lifecycle::hard_way::{Arrival, Chosen, WorkerRequest, run as carry_out, show};
 use serde_json::json;
 
 use super::{Command, Failure, bundle, wait};

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use host::Code;
-use lifecycle::selfhosting::{NodeStatus, PivotRequest, Runs, pivot, recover, status, unpivot};
+use selfhosting::{NodeStatus, PivotRequest, Runs, pivot, recover, status, unpivot};
 use serde_json::json;
 
 use super::format::format;

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 use host::Code;
 use kubeadm::token::find_kubeconfig;
-use lifecycle::zones::{
+use serde_json::{Value, json};
+use zones::{
     Capacity, Endpoint, LabelRequest, Labelled, Loss, Part, Remaining, Survival, Warning, ZoneTolerance,
     Zones, label, zones,
 };
-use serde_json::{Value, json};
 
 use super::format::format;
 use super::{Command, Failure, wait};

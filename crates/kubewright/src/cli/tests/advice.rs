@@ -41,7 +41,7 @@ const OF_OTHER_PROGRAMS: &[(&str, &str)] = &[
 const SCRIPTS: [&str; 4] = [
     "dev/src/",
     "fleet/src/file/manifests/other_tools/",
-    "lifecycle/src/hard_way/",
+    "hard-way/src/",
     "lifecycle/src/etcd/snapshot/kept.rs",
 ];
 /// The beginnings of strings that look like a command, and are none.
@@ -49,8 +49,19 @@ const NO_COMMANDS: [&str; 2] = ["kubewright encryption plan v1", "kubewright v{"
 /// The sources of the `cluster` commands.
 const OF_CLUSTER: [&str; 2] = ["fleet/src/", "kubewright/src/commands/cluster/"];
 /// The sources of messages that can come from a node.
-const OF_NODES: [&str; 7] =
-    ["cluster/", "cri/", "host/", "kubeadm/", "lifecycle/", "storage/", "kubewright/src/commands/"];
+const OF_NODES: [&str; 11] = [
+    "cluster/",
+    "cri/",
+    "hard-way/",
+    "host/",
+    "kubeadm/",
+    "lifecycle/",
+    "selfhosting/",
+    "simulated-nodes/",
+    "storage/",
+    "zones/",
+    "kubewright/src/commands/",
+];
 
 /// The string literals of Rust source, with their line breaks and quotes unescaped.
 fn strings_in(source: &str) -> Vec<String> {

@@ -1,6 +1,6 @@
 //! `hard-way`: nodes without kubeadm's help. The steps and their explanations come from `lifecycle`.
 
-use lifecycle::hard_way::{Chosen, STEPS, Step};
+use hard_way::{Chosen, STEPS, Step};
 
 use super::OURS;
 use super::shared::{BUNDLE_DIGEST, CONFIG, EVENT_OUTPUT};

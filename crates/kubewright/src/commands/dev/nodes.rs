@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use host::Code;
 use kubeadm::token::find_kubeconfig;
-use lifecycle::simulated_nodes::{JoinSequence, Simulation, SimulationReport, SimulationRequest};
 use serde_json::{Value, json};
+use simulated_nodes::{JoinSequence, Simulation, SimulationReport, SimulationRequest};
 
 use crate::cli::names;
 use crate::commands::{Command, Failure, wait};

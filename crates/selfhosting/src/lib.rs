@@ -5,10 +5,13 @@
 //! systemd service restores them, because the kubelet learns of other Pods only from an API server, and
 //! pivots the node again once the static Pods run.
 
+#![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
+
 mod boot;
 mod credentials;
 mod error;
 mod pivot;
+mod saved_cluster;
 mod site;
 mod static_pod;
 mod status;
@@ -32,13 +35,13 @@ const ORDER: [Component; 3] =
 /// Fails if another tool has joined this host to a different cluster than the saved manifests belong to. Also
 /// removes the boot service, which would only fail again.
 fn require_own_cluster(context: Context<'_>) -> Result<(), SelfHostingError> {
-    if self_hosted::is_of_this_cluster(context)? {
+    if saved_cluster::is_of_this_cluster(context)? {
         return Ok(());
     }
     former_control_plane::remove_unit(context)?;
     Err(SelfHostingError::OtherCluster {
         directory: self_hosted::directory(context),
-        pins: self_hosted::pins(context),
+        pins: saved_cluster::pins(context),
     })
 }
 

@@ -2,11 +2,11 @@
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
+use lifecycle::capacity::{Configuration, Facts, Row, assess};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::leftovers::is_simulated;
 use super::{LABEL, SimulationError};
-use crate::capacity::{Configuration, Facts, Row, assess};
 
 /// This share of the Pod ranges stays free for real nodes, in percent.
 const RESERVE: u64 = 10;

@@ -4,6 +4,8 @@
 //! views of [`STEPS`], so they cannot disagree. None of the state that `init` and `join` keep in the cluster
 //! or on a node is written.
 
+#![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
+
 mod action;
 mod certificate;
 mod check;

@@ -24,8 +24,8 @@ fn the_control_plane_of_another_cluster_does_not_come_back() {
     let mut machine = FakeHost::ready();
     machine.file(KEPT, API_SERVER).file("/pki/ca.crt", &own).file(KUBELET_KUBECONFIG, "");
     let note = async |context: Context<'_>| {
-        self_hosted::note_cluster(context).unwrap();
-        context.host.read(&self_hosted::pins(context)).unwrap().unwrap()
+        saved_cluster::note_cluster(context).unwrap();
+        context.host.read(&saved_cluster::pins(context)).unwrap().unwrap()
     };
     let noted = Testbed::new(machine).run(note).0;
     let node = |authorities: &str| {
@@ -34,7 +34,7 @@ fn the_control_plane_of_another_cluster_does_not_come_back() {
         machine.file("/var/lib/kubewright/self-hosted/ca-cert-hashes", &noted);
         Testbed::new(machine)
     };
-    let is_own = |context: Context<'_>| self_hosted::is_of_this_cluster(context).unwrap();
+    let is_own = |context: Context<'_>| saved_cluster::is_of_this_cluster(context).unwrap();
     assert!(node(&format!("{other}{own}")).run(async |context| is_own(context)).0);
     let node = node(&other);
     let (recovered, host) = node.run(async |context| recover(context).await);

@@ -1,5 +1,7 @@
 //! `zone status`: what a cluster has in each zone, and what is left of it when one is lost.
 
+#![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
+
 mod capacity;
 mod endpoint;
 mod label;

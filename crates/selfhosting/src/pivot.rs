@@ -27,7 +27,9 @@ use kubeadm::situation::{Operation, Permit};
 use serde_json::Value;
 
 use super::site::{Site, is_static, manifest};
-use super::{ORDER, SelfHostingError, boot, credentials, require_own_cluster, static_pod, twin};
+use super::{
+    ORDER, SelfHostingError, boot, credentials, require_own_cluster, saved_cluster, static_pod, twin,
+};
 
 /// Timeout for a static Pod to stop. An API server waits for its clients first.
 const STATIC_POD_STOP_TIMEOUT: Duration = Duration::from_secs(120);
@@ -194,7 +196,7 @@ fn keep(context: Context<'_>, present: &[(Component, Vec<u8>)], how: Keep) -> Re
         }
     }
     if how == Keep::Really {
-        self_hosted::note_cluster(context)?;
+        saved_cluster::note_cluster(context)?;
     }
     Ok(())
 }

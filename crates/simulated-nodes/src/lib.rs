@@ -3,6 +3,7 @@
 //! Each runs the code of `join` on a machine in memory ([`join`]), and then does what a kubelet does for the control plane
 //! ([`kubelet`]). They claim no address, so nothing ever tries to connect to them.
 
+#![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 // Only `dev` starts simulations, and the program for Windows lacks that command.
 #![cfg(unix)]
 
