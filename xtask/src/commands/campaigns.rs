@@ -25,10 +25,10 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("upgrades that fail, and upgrades killed at every recorded change")
         .time("15 min with `--every 30`")
         .example("--every 30"),
-    Command::campaign("together", together::FLAGS, together::run)
+    Command::campaign("scenarios", scenarios::FLAGS, scenarios::run)
         .about("features after and in the middle of each other, on clusters that kubeadm made and people edited")
-        .takes("[SCENARIO]...")
-        .example("keys"),
+        .takes("[SCENARIO | AREA]...")
+        .example("quorum --keep"),
     Command::campaign("years", years::FLAGS, years::run)
         .about("clusters live through random operations, edits and faults, and a model checks them after each step")
         .time("at most 40 min for each cluster")

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::records::Record;
 use super::{in_tree, read_toml, verdicts};
 use crate::commands::all::has_passed_whole;
-use crate::commands::together::Scenario;
+use crate::commands::scenarios::Scenario;
 use crate::error::Error;
 
 #[derive(Deserialize)]
@@ -22,7 +22,7 @@ pub fn render() -> Result<String, Error> {
         "| system | what runs | `cargo xtask campaign` | latest verdict |\n|---|---|---|---|\n".to_owned();
     for [system, what, line] in read_toml::<Table>(&in_tree("tests/systems.toml"))?.systems {
         let verdict = match line.split_once(' ').unwrap_or((&line, "")) {
-            ("together", name) => verdicts::of_scenario(&Scenario::named(name)?)?,
+            ("scenarios", name) => verdicts::of_scenario(&Scenario::named(name)?)?,
             (campaign, part) => {
                 let mut parts = Record::of(campaign)?.parts;
                 parts.retain(|it| {

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use super::records::{Part, Record};
 use crate::commands::all::has_passed_whole;
 use crate::commands::campaigns::CAMPAIGNS;
-use crate::commands::together::{ClaimOutcome, Scenario, ScenarioVerdict};
+use crate::commands::scenarios::{ClaimOutcome, Scenario, ScenarioVerdict};
 use crate::error::Error;
 
 const PASSED: &str = "passed";

@@ -96,7 +96,7 @@ impl Plan {
 mod tests {
     use super::*;
     use crate::commands::campaigns::CAMPAIGNS;
-    use crate::commands::together::Scenario;
+    use crate::commands::scenarios::Scenario;
 
     #[test]
     fn every_campaign_takes_its_parts_and_has_its_sources() {
@@ -119,7 +119,7 @@ mod tests {
     fn the_check_of_a_release_fits_into_150_minutes_and_needs_one_build() {
         let plans = Plan::read().unwrap();
         assert!(plans.values().flat_map(|plan| plan.release.values()).sum::<u64>() <= 150);
-        for part in plans["together"].parts(Selection::Release) {
+        for part in plans["scenarios"].parts(Selection::Release) {
             let name = part.strip_suffix(" --due").unwrap();
             assert!(!Scenario::named(name).unwrap().needs.failpoints, "{name}");
         }

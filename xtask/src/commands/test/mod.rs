@@ -16,7 +16,7 @@ use std::thread;
 use dev::components::{self, ComponentSet};
 use dev::machine::Lab;
 
-use super::together::{Options, Scenario};
+use super::scenarios::{Options, Scenario};
 use super::{DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
@@ -55,7 +55,7 @@ const LOWEST_PRIORITY: i32 = 19;
 
 const PARTS: [&str; 4] = ["lints", "unit", "differential", "end-to-end"];
 
-/// The file of `tests/together` that shows what the README promises.
+/// The file of `tests/scenarios` that shows what the README promises.
 const LIFE: &str = "life";
 
 /// Runs the tests, writes `target/test-report.json`, and fails if any of them failed. What fails fastest comes first,

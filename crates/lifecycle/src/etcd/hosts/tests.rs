@@ -1,4 +1,4 @@
-//! Tests of the notes, and of what is sent to the hosts. Real members read these files in the scenario `events-hosts`.
+//! Tests of the notes, and of what is sent to the hosts. Real members read these files in the scenario `events-etcd-hosts`.
 
 #![allow(clippy::disallowed_methods, reason = "a test looks at what a shell does")]
 

@@ -1,4 +1,4 @@
-//! The page as text. `tests/together/page.txt` shows those of real clusters to a browser.
+//! The page as text. `tests/scenarios/doctor/status-page.txt` shows those of real clusters to a browser.
 
 use serde_json::json;
 

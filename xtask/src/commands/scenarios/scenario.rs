@@ -1,6 +1,6 @@
-//! The files in `tests/together`, whose README describes their form.
+//! The files in `tests/scenarios`, whose README describes their form.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
@@ -9,11 +9,13 @@ use crate::documents::{in_tree, read};
 use crate::error::Error;
 use crate::fixture::{Needs, PRELUDE};
 
-const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/together");
+const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/scenarios");
 
 /// The life of one cluster.
 pub struct Scenario {
     pub name: String,
+    /// The name of its folder.
+    pub area: String,
     /// The scenario whose cluster it continues, or its own name.
     pub cluster: String,
     pub needs: Needs,
@@ -81,27 +83,31 @@ pub enum Verb {
 }
 
 impl Scenario {
-    /// Reads all scenarios, sorted by name.
+    /// Reads all scenarios, sorted by area and name.
     pub fn all() -> Result<Vec<Self>, Error> {
-        let entries =
-            std::fs::read_dir(DIRECTORY).map_err(|source| Error::File { path: DIRECTORY.into(), source })?;
-        let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
-        paths.sort();
-        paths
-            .iter()
-            .filter(|path| path.extension() == Some("txt".as_ref()))
-            .map(|path| Self::read(path))
-            .collect()
+        files()?.iter().map(|path| Self::read(path)).collect()
     }
 
     /// Reads the scenario of this name.
     pub fn named(name: &str) -> Result<Self, Error> {
-        Self::read(&Path::new(DIRECTORY).join(name).with_extension("txt"))
+        let path = files()?.into_iter().find(|path| path.file_stem() == Some(name.as_ref()));
+        Self::read(&path.ok_or_else(|| Error::UnexpectedWord { word: name.into() })?)
+    }
+
+    /// Whether a word of the command line names this scenario or its area.
+    pub fn is_named_by(&self, word: &str) -> bool {
+        word == self.name || word.trim_end_matches('/') == self.area
+    }
+
+    /// The name of its cluster for `kubewright dev`.
+    pub fn cluster_name(&self) -> String {
+        format!("test-{}", self.cluster)
     }
 
     fn read(path: &Path) -> Result<Self, Error> {
         let text = read(path)?.lines().map(with_shared_steps).collect::<Result<Vec<_>, _>>()?.join("\n");
-        Self::parse(&path.file_stem().unwrap_or_default().to_string_lossy(), &text)
+        let area = path.parent().and_then(Path::file_name).unwrap_or_default().display().to_string();
+        Ok(Self { area, ..Self::parse(&path.file_stem().unwrap_or_default().to_string_lossy(), &text)? })
     }
 
     pub(super) fn parse(name: &str, text: &str) -> Result<Self, Error> {
@@ -132,8 +138,24 @@ impl Scenario {
         }
         let scripts: String = needs.files()?.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
         let setup = short_digest(&format!("{needs:?}{PRELUDE}{scripts}"));
-        Ok(Self { name: name.into(), cluster, needs, setup, claims })
+        Ok(Self { name: name.into(), area: String::new(), cluster, needs, setup, claims })
     }
+}
+
+/// The files of all areas, sorted.
+fn files() -> Result<Vec<PathBuf>, Error> {
+    let mut files = Vec::new();
+    for area in entries(Path::new(DIRECTORY))?.iter().filter(|it| it.is_dir() && !it.ends_with("shared")) {
+        files.extend(entries(area)?);
+    }
+    files.retain(|path| path.extension() == Some("txt".as_ref()));
+    files.sort();
+    Ok(files)
+}
+
+fn entries(directory: &Path) -> Result<Vec<PathBuf>, Error> {
+    let entries = directory.read_dir().map_err(|source| Error::File { path: directory.into(), source })?;
+    Ok(entries.flatten().map(|entry| entry.path()).collect())
 }
 
 /// Replaces a line `+ NAME` by the text of `shared/NAME.txt`.
@@ -186,6 +208,16 @@ mod tests {
     fn a_claim_has_steps_and_a_text_of_its_own() {
         for text in ["", "= A", "= A\ncp1 does a\n= A\ncp1 does b"] {
             assert!(Scenario::parse("name", text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_word_names_one_scenario_or_one_area_and_fits_a_cluster() {
+        let scenarios = Scenario::all().unwrap();
+        for scenario in &scenarios {
+            let named = scenarios.iter().filter(|it| it.is_named_by(&scenario.name));
+            assert_eq!(named.count(), 1, "{}", scenario.name);
+            scenario.cluster_name().parse::<dev::machine::ClusterName>().unwrap();
         }
     }
 

@@ -31,9 +31,9 @@ impl Scenario {
         progress: &Progress,
         mut on_claim: impl FnMut(&Claim, ClaimOutcome) -> Result<(), Error>,
     ) -> Result<Fixture<'a>, Error> {
-        let Self { name, cluster, needs, claims, .. } = self;
+        let Self { name, needs, claims, .. } = self;
         let open = if options.from == 0 { Fixture::new } else { Fixture::open };
-        let fixture = inherited.map_or_else(|| open(supplies, &format!("together-{cluster}"), needs), Ok);
+        let fixture = inherited.map_or_else(|| open(supplies, &self.cluster_name(), needs), Ok);
         if let (Err(_), Some(first)) = (&fixture, claims.first()) {
             on_claim(first, ClaimOutcome::Failed)?;
         }

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign together`: features after and in the middle of each other, on clusters with a past.
+//! `cargo xtask campaign scenarios`: features after and in the middle of each other, on clusters with a past.
 
 mod browser;
 mod guide;
@@ -30,7 +30,7 @@ const DUE: Flag = Flag {
 pub const FLAGS: &[Flag] = &[DUE, KEEP, FROM, VERBOSE, BUILD];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let mut chosen = arguments.parts(Scenario::all()?, |it| &it.name)?;
+    let mut chosen = arguments.parts_where(Scenario::all()?, Scenario::is_named_by)?;
     chosen.sort_by_key(|it| (it.cluster.clone(), it.name != it.cluster));
     let features: &[&str] = if chosen.iter().any(|it| it.needs.failpoints) { &["failpoints"] } else { &[] };
     let program = build::chosen_with(&arguments, features)?;
