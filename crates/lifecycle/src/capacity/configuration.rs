@@ -37,7 +37,7 @@ impl From<&Value> for Configuration {
 
 impl Configuration {
     /// Reads the ConfigMap `kubeadm-config`.
-    pub(crate) fn stored(config_map: &Value) -> Option<Self> {
+    pub fn stored(config_map: &Value) -> Option<Self> {
         let document = yaml::parse(config_map["data"][CLUSTER_CONFIGURATION_KEY].as_str()?).ok()?;
         Some(Self::from(&document.root.to_json()))
     }
