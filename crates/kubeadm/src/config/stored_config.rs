@@ -67,7 +67,7 @@ impl Explain for StoredError {
                 Some("upload it again from a control-plane node: kubeadm init phase upload-config kubeadm --config FILE".into())
             }
             Self::Unreadable { name, .. } => Some(format!(
-                "take its former text from a backup, or: kubectl -n {KUBE_SYSTEM} delete configmap {name}. Kubewright then no longer knows which settings came from the cluster's file"
+                "take its former text from a backup, or: kubectl -n {KUBE_SYSTEM} delete configmap {name}. Kubewright then no longer knows the settings or patches that it has stored there"
             )),
             _ => self.inner()?.help(),
         }

@@ -13,12 +13,15 @@ use crate::observed::facts::files_below;
 use crate::{Context, Difference};
 
 /// Every reset empties the kubelet's directory, so no later node inherits the patches.
-fn path() -> PathBuf {
+pub(super) fn path() -> PathBuf {
     Path::new(NODE_MEMORY).join("patches")
 }
 
 /// The patches below a directory, each with the phase of an upgrade that applies it.
-fn patches_in(host: &dyn Observe, directory: &Path) -> Result<Vec<(PatchFile, &'static str)>, HostError> {
+pub(super) fn patches_in(
+    host: &dyn Observe,
+    directory: &Path,
+) -> Result<Vec<(PatchFile, &'static str)>, HostError> {
     let with_phase = |file: PatchFile| {
         let name = Path::new(&file.path).file_name()?.to_str()?;
         let phase = match PatchFileName::parse(name, Release::newest()).ok()?.ok()?.target {
@@ -50,21 +53,25 @@ pub(crate) fn directory(context: Context<'_>) -> Result<Option<String>, HostErro
 
 /// Refuses to take an image from the copy to another version, at which its component would silently stay behind.
 pub(crate) fn require_no_image(host: &dyn Observe) -> Result<(), HostError> {
-    let sets_image = |file: &PatchFile| {
-        let text = String::from_utf8_lossy(&file.content);
-        ["image:", "image\""].iter().any(|field| text.contains(field))
-    };
-    let Some((file, _)) = patches_in(host, &path())?.into_iter().find(|(file, _)| sets_image(file)) else {
-        return Ok(());
-    };
-    Err(HostError::Foreign {
-        reason: format!(
-            "this node's patch {} sets an image, which may not fit the new version",
-            path().join(file.path).display()
-        ),
+    match patches_in(host, &path())?.into_iter().find(|(file, _)| sets_image(file)) {
+        Some((file, _)) => {
+            Err(outdated_image(&format!("this node's patch {}", path().join(file.path).display())))
+        }
+        None => Ok(()),
+    }
+}
+
+pub(super) fn sets_image(file: &PatchFile) -> bool {
+    let text = String::from_utf8_lossy(&file.content);
+    ["image:", "image\""].iter().any(|field| text.contains(field))
+}
+
+pub(super) fn outdated_image(patch: &str) -> HostError {
+    HostError::Foreign {
+        reason: format!("{patch} sets an image, which may not fit the new version"),
         help: "check the image, and give the patches with --patches DIRECTORY; an empty directory drops them"
             .into(),
-    })
+    }
 }
 
 /// Keeps the patches that the selected phases of an upgrade have used, in place of their earlier ones. Under the name `kubeadm`,

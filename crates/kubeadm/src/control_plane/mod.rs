@@ -1,5 +1,6 @@
 //! What `init`, `join` and `upgrade` share: the files of a control plane, and the steps that create one.
 
+pub(crate) mod addon_patches;
 pub(crate) mod artifacts;
 pub mod certificate_timers;
 pub mod edits;

@@ -40,6 +40,7 @@ use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::change::{Change, Run, forge_for};
 use crate::config::selection::{MissingPhases, Selection};
 use crate::context::event::Notice;
+use crate::control_plane::addon_patches::NodePatches;
 use crate::control_plane::artifacts::{self, Artifacts};
 use crate::control_plane::{certificate_timers, hardened, replaced_files};
 use crate::join_command::{ClusterAddress, cluster_address};
@@ -389,12 +390,29 @@ impl<'a> Init<'a> {
         }
         outcome?;
         notes.save(context)?;
+        self.share_addon_patches().await?;
         kept_patches::save(context, self.config.patches_directory.as_deref(), &Selection::everything())?;
         if !self.restore_timers().await? && self.request.certificate_timers {
             certificate_timers::set_up(context, &run, &mut executor, &self.timers()).await?;
         }
         run.end()?;
         Ok(self.joinable(executor.tokens())?.map_or(InitReport::Phase, InitReport::Joinable))
+    }
+
+    /// Gives the cluster a copy of the add-ons' patches.
+    async fn share_addon_patches(&self) -> Result<(), InitError> {
+        let Self { context, config, selection, .. } = self;
+        if !context.does(Difference::KeepsPatches) {
+            return Ok(());
+        }
+        let (directory, version) = (config.patches_directory.as_deref(), &config.cluster.kubernetes_version);
+        let own = NodePatches::observe(context.host, directory, selection, version)?;
+        if own.is_empty() {
+            return Ok(());
+        }
+        let failed = |source| InitError::Change { phase: "addon", step: "addon/patches".into(), source };
+        let client = self.api().client(context.host).await.map_err(failed)?;
+        own.into_shared().save(&client).await.map_err(failed)
     }
 
     /// Runs one phase. The administrator decides the order of single phases, so nothing is resumed or refused.

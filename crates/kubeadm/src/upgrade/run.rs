@@ -32,6 +32,7 @@ use crate::config::selection::Selection;
 use crate::context::backup_first::BackupFirst;
 use crate::context::event::upgrade::Scope;
 use crate::context::event::{Warning, WarningPrefix};
+use crate::control_plane::addon_patches::{NodePatches, SharedPatches};
 use crate::control_plane::artifacts::{self, Artifacts};
 use crate::control_plane::edits::Inherited;
 use crate::control_plane::kept_patches;
@@ -76,8 +77,9 @@ pub async fn upgrade(
     if upgrade.selection.includes("preflight") {
         upgrade.check(request).await?;
     }
-    let (run, plan) = upgrade.plan(request).await?;
-    upgrade.execute(run, plan, request, backup).await?;
+    let shared = upgrade.shared_patches().await?;
+    let (run, plan) = upgrade.plan(request, &shared).await?;
+    upgrade.execute(run, plan, &shared, request, backup).await?;
     upgrade.forget_former(request.scope).await?;
     if !upgrade.settings.dry_run && context.does(Difference::PutsCertificatesToUse) {
         neighbours::refresh(context, Outdated::Restart).await;
@@ -86,8 +88,32 @@ pub async fn upgrade(
 }
 
 impl<'a> Upgrade<'a> {
+    /// The patches that CoreDNS and kube-proxy have after this run.
+    async fn shared_patches(&self) -> Result<SharedPatches, UpgradeError> {
+        let Self { context, config, selection, .. } = self;
+        if !context.does(Difference::KeepsPatches)
+            || !this_node::has_control_plane(context.host)
+            || !self.includes_addons()
+        {
+            return Ok(SharedPatches::default());
+        }
+        let (directory, version) = (config.patches_directory.as_deref(), &config.cluster.kubernetes_version);
+        let merged =
+            NodePatches::observe(context.host, directory, selection, version)?.merge(&self.client).await;
+        let stage = "cannot read the patches of CoreDNS and kube-proxy";
+        merged.map_err(|e| UpgradeError::Cluster { stage, source: e.into() })
+    }
+
+    fn includes_addons(&self) -> bool {
+        self.selection.includes("addon/coredns") || self.selection.includes("addon/kube-proxy")
+    }
+
     /// Renders the node's files, takes the host lock, and plans the steps.
-    async fn plan(&self, request: &UpgradeRequest<'_>) -> Result<(Run<'a>, Plan<Change>), UpgradeError> {
+    async fn plan(
+        &self,
+        request: &UpgradeRequest<'_>,
+        shared: &SharedPatches,
+    ) -> Result<(Run<'a>, Plan<Change>), UpgradeError> {
         let (context, called_as) = (self.context, self.context.called_as);
         let (settings, selection, config) = (&self.settings, &self.selection, &self.config);
         let (patches, told) = artifacts::load_patches(context, config.patches_directory.as_deref())
@@ -142,6 +168,9 @@ impl<'a> Upgrade<'a> {
             inherited.warn(context);
         }
         let mut rendered = self.render(keys, &inherited).await?;
+        shared
+            .apply(context, selection, &config.cluster.kubernetes_version, &mut rendered)
+            .map_err(|source| UpgradeError::Unrendered { phase: "addon", source })?;
         self.prepare_addons(&mut rendered, &patches).await?;
         let removals = self.find_removals(&mut rendered).await?;
         let layout = Layout {
@@ -182,7 +211,7 @@ impl<'a> Upgrade<'a> {
 
     /// Adapts the addons to the cluster's size.
     async fn prepare_addons(&self, rendered: &mut Artifacts, patches: &Patches) -> Result<(), UpgradeError> {
-        if !self.selection.includes("addon/coredns") && !self.selection.includes("addon/kube-proxy") {
+        if !self.includes_addons() {
             return Ok(());
         }
         let (phase, stage) = (Some("addon"), waiting_addons::UNDETERMINED);
@@ -225,6 +254,7 @@ impl<'a> Upgrade<'a> {
         &self,
         run: Run<'_>,
         mut plan: Plan<Change>,
+        shared: &SharedPatches,
         request: &UpgradeRequest<'_>,
         backup: BackupFirst<'_>,
     ) -> Result<(), UpgradeError> {
@@ -287,6 +317,12 @@ impl<'a> Upgrade<'a> {
             Ok(()) => true,
         };
         if outcome.is_ok() {
+            // The node's copy comes second, because a repeated run learns from it which patches to drop.
+            shared.save(&self.client).await.map_err(|source| UpgradeError::Change {
+                phase: "addon",
+                step: "addon/patches".into(),
+                source,
+            })?;
             kept_patches::save(context, self.config.patches_directory.as_deref(), &self.selection)?;
         }
         if is_whole && is_over {
