@@ -239,6 +239,10 @@ pub enum Difference {
     /// - kubewright: they leave out that etcd, if `--etcd-servers-overrides` moves only events
     /// - why: the kubelet would restart all API servers, and they cannot start without that etcd
     SurvivesLossOfEvents,
+    /// - kubeadm: the kubelet starts etcd although the disk with its data is not mounted
+    /// - kubewright: `init` and upgrades make the kubelet's service require that mount
+    /// - why: the first member would found an empty cluster
+    WaitsForEtcdDisk,
     /// - kubeadm: an API server refuses connections as soon as it is asked to stop
     /// - kubewright: `init` with an endpoint and `--upload-certs` stores a `shutdown-delay-duration`, unless you have set one
     /// - why: proxies must leave an API server before it stops

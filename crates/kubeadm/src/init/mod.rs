@@ -36,6 +36,7 @@ use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::former_control_plane;
 use crate::actions::error::ChangeError;
+use crate::actions::etcd::disk;
 use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::change::{Change, Run, forge_for};
 use crate::config::selection::{MissingPhases, Selection};
@@ -390,6 +391,7 @@ impl<'a> Init<'a> {
         }
         outcome?;
         notes.save(context)?;
+        disk::require_at_boot(context)?;
         self.share_addon_patches().await?;
         kept_patches::save(context, self.config.patches_directory.as_deref(), &Selection::everything())?;
         if !self.restore_timers().await? && self.request.certificate_timers {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use host::{FileKind, Host, HostError, KeepTop};
 
 use super::warning;
-use crate::actions::etcd::halt;
+use crate::actions::etcd::{disk, halt};
 use crate::actions::host::kept_file::KeptFile;
 use crate::actions::unit::timer::end as end_timer;
 use crate::notes::{AtReset, Note};
@@ -86,6 +86,7 @@ pub(super) fn remove_files(host: &dyn Host) -> Result<(), HostError> {
 pub(super) fn forget(context: Context<'_>) -> Result<(), RecordError> {
     let Context { host, state_directory, .. } = context;
     halt::release(context)?;
+    disk::release(host)?;
     let directories = Feature::ALL.iter().flat_map(|it| it.owns().directories);
     directories.map(|name| state_directory.join(name)).try_for_each(|path| remove_copy(context, &path))?;
     // The records come early in the table, and go last: a reset that is killed here reads them again.

@@ -23,6 +23,7 @@ use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::neighbours::{self, Outdated};
 use crate::actions::error::ChangeError;
+use crate::actions::etcd::disk;
 use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::actions::host::etcd_user;
 use crate::actions::unit;
@@ -317,6 +318,7 @@ impl<'a> Upgrade<'a> {
             Ok(()) => true,
         };
         if outcome.is_ok() {
+            disk::require_at_boot(context)?;
             // The node's copy comes second, because a repeated run learns from it which patches to drop.
             shared.save(&self.client).await.map_err(|source| UpgradeError::Change {
                 phase: "addon",

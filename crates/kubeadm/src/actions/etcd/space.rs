@@ -96,7 +96,8 @@ pub fn existing(host: &dyn Observe, directory: &Path) -> Result<PathBuf, HostErr
     found.next().unwrap_or_else(|| Ok("/".into()))
 }
 
-fn mount_of(host: &dyn Observe, path: &Path) -> Result<Option<PathBuf>, HostError> {
+/// The mount point of the file system that has a path without links.
+pub fn mount_of(host: &dyn Observe, path: &Path) -> Result<Option<PathBuf>, HostError> {
     let mounts = host.mounts()?.into_iter().map(|mount| mount.target);
     Ok(mounts.filter(|target| path.starts_with(target)).max_by_key(|target| target.as_os_str().len()))
 }

@@ -39,6 +39,11 @@ impl Unit {
         Self(format!("[Unit]\nDescription={description}\n"))
     }
 
+    /// Starts a drop-in, which keeps the description of its unit.
+    pub fn drop_in() -> Self {
+        Self("[Unit]\n".into())
+    }
+
     /// Begins another section.
     pub fn section(self, name: &str) -> Self {
         Self(format!("{}\n[{name}]\n", self.0))

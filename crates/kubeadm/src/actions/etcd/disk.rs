@@ -1,0 +1,85 @@
+//! Keeps the kubelet from starting while etcd's own disk is not mounted.
+//!
+//! The first member would found an empty cluster in the mount point, and the kubelets would then delete their Pods. Changing the
+//! member's arguments would restart it ([`super::founding`]), and this does not.
+
+use std::path::{Path, PathBuf};
+
+use cluster::artifacts::layout::KUBELET_DIR;
+use host::action::Action;
+use host::files::FileSpec;
+use host::service::ServiceManager;
+use host::{Host, HostError};
+
+use super::member_host::EtcdMemberHost;
+use super::space::{existing, mount_of};
+use crate::actions::unit::{DIRECTORY, Unit};
+use crate::{Context, Difference};
+
+fn drop_in() -> PathBuf {
+    Path::new(DIRECTORY).join("kubelet.service.d/kubewright-etcd-disk.conf")
+}
+
+/// Makes the kubelet's service require the file system of etcd's data, unless the kubelet's own files are on it.
+pub(crate) fn require_at_boot(context: Context<'_>) -> Result<(), HostError> {
+    let host = context.host;
+    if !context.does(Difference::WaitsForEtcdDisk) || host.service_manager() != Some(ServiceManager::Systemd)
+    {
+        return Ok(());
+    }
+    let Some(member) = EtcdMemberHost::observe(host)? else { return Ok(()) };
+    let (data, kubelet) = (existing(host, &member.directory)?, existing(host, KUBELET_DIR.as_ref())?);
+    let Some(disk) = mount_of(host, &data)?.filter(|disk| !kubelet.starts_with(disk)) else { return Ok(()) };
+    let (path, text) = (drop_in(), Unit::drop_in().mounted(&disk).text());
+    if host.read(&path)?.as_deref() != Some(text.as_bytes()) {
+        host.create_directories(path.parent().unwrap_or(&path), 0o755)?;
+        host.write_file(&FileSpec::new(&path, 0o644, text.as_bytes()))?;
+        host.act(Action::ReloadUnits)?;
+    }
+    Ok(())
+}
+
+/// Lets the kubelet start without that disk again.
+pub(crate) fn release(host: &dyn Host) -> Result<(), HostError> {
+    let path = drop_in();
+    if host.remove_file(&path)? {
+        host.remove_if_empty(path.parent().unwrap_or(&path))?;
+        host.act(Action::ReloadUnits)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CalledAs;
+    use crate::testbed::Testbed;
+    use crate::testbed::fake_host::FakeHost;
+
+    const MANIFEST: &str = "spec: {containers: [{name: etcd, image: etcd, command: [etcd, --name=a, --data-dir=/srv/disk/etcd, \
+        --initial-advertise-peer-urls=https://a:2380, --advertise-client-urls=https://a:2379]}]}";
+
+    fn drop_in_with(mount_point: &'static str, called_as: CalledAs) -> Option<Vec<u8>> {
+        let mut machine = FakeHost::ready();
+        machine.file("/etc/kubernetes/manifests/etcd.yaml", MANIFEST).directory("/srv/disk/etcd");
+        machine.mounts.push((mount_point, "ext4"));
+        let mut testbed = Testbed::new(machine);
+        testbed.called_as = called_as;
+        let written = testbed.run(async |context| {
+            require_at_boot(context).unwrap();
+            let text = context.host.read(&drop_in()).unwrap();
+            release(context.host).unwrap();
+            assert!(!context.host.exists(&drop_in()));
+            text
+        });
+        written.0
+    }
+
+    #[test]
+    fn the_kubelet_waits_for_a_disk_that_only_etcd_needs() {
+        let expected = b"[Unit]\nRequiresMountsFor=/srv/disk\n";
+        assert_eq!(drop_in_with("/srv/disk", CalledAs::Kubewright).unwrap(), expected);
+        assert_eq!(drop_in_with("/", CalledAs::Kubewright), None);
+        assert_eq!(drop_in_with("/srv/disk", CalledAs::Kubeadm), None);
+    }
+}
