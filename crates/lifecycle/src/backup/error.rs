@@ -56,6 +56,8 @@ pub enum BackupError {
     NewestUnusable { name: String, good: String },
     #[error("no local backup is taken, because it would leave {crossed}")]
     Threshold { crossed: String, shortfall: u64 },
+    #[error("the disk of the local backups is not mounted at {disk}")]
+    NotMounted { disk: PathBuf },
     #[error("no backup with the key of the schedule would be left")]
     LastBackup,
     #[error("the schedule has changed meanwhile")]
@@ -140,7 +142,7 @@ impl Explain for BackupError {
             Self::Flawed { .. } | Self::NewestUnusable { .. } => "backup.unusable",
             Self::Doubt(_) | Self::LastBackup => "backup.not-deleted",
             Self::NotConfirmed(_) => "etcd.not-confirmed",
-            Self::Unlisted { .. } => "backup.refused",
+            Self::Unlisted { .. } | Self::NotMounted { .. } => "backup.refused",
             Self::OtherOwner { .. } => "backup.other-owner",
             Self::NoCopy { .. } | Self::SeveralClusters { .. } => "backup.no-copy",
             Self::Host(_)
@@ -161,6 +163,7 @@ impl Explain for BackupError {
             Self::Settings { .. } | Self::NoSchedule => "name a target with --to, or see: kubewright etcd snapshot schedule --help".into(),
             Self::Program { .. } => "put it into a directory of root, such as /usr/local/bin".into(),
             Self::Threshold { .. } => "free space there, or name another disk: kubewright etcd snapshot schedule --directory DIRECTORY".into(),
+            Self::NotMounted { .. } => "mount it. If the disk is gone for good, run `kubewright etcd snapshot schedule --directory DIRECTORY` again".into(),
             Self::Waiting => "send it first: kubewright etcd snapshot send".into(),
             Self::NoMember => "reset this node, and join it again".into(),
             Self::NoCluster => "see: kubewright etcd status".into(),

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use host::service::ServiceManager;
 use host::{Diagnostic, HostError};
+use kubeadm::actions::etcd::space;
 use kubeadm::notes::Note;
 use kubeadm::observed::this_node;
 use kubeadm::situation::BackupPolicy;
@@ -67,7 +68,16 @@ pub async fn schedule_for(
         decided: Some(context.clock.now()),
         ..BackupPolicy::default()
     };
-    Ok(Schedule { policy, given_key, ..Schedule::default() })
+    Ok(Schedule { disk: disk_of(context, &policy)?, policy, given_key, ..Schedule::default() })
+}
+
+/// The mount point above the target of a policy, if that is a directory of the administrator on another file system than `/`.
+pub(super) fn disk_of(context: Context<'_>, policy: &BackupPolicy) -> Result<Option<PathBuf>, HostError> {
+    let (host, directory) = (context.host, Path::new(&policy.to));
+    if !policy.is_local() || directory == default_directory(context) {
+        return Ok(None);
+    }
+    Ok(space::mount_of(host, &space::existing(host, directory)?)?.filter(|disk| disk.parent().is_some()))
 }
 
 /// The default schedule. It is not stored.
@@ -156,6 +166,7 @@ mod tests {
     use kubeadm::testbed::fake_host::FakeHost;
 
     use super::*;
+    use crate::backup::Destination;
 
     #[test]
     fn the_default_schedule_has_a_key_of_its_own_and_ends_for_good() {
@@ -173,6 +184,21 @@ mod tests {
             assert!(!differ(context, false).unwrap() && context.host.exists(&schedule.given_key));
             assert!(!kubeadm::situation::Feature::Backups.is_on(context));
         });
+    }
+
+    #[test]
+    fn a_directory_gets_no_backup_while_its_disk_is_not_mounted() {
+        let mut machine = FakeHost::ready();
+        machine.directory("/srv/disk/b").mounts.push(("/srv/disk", "ext4"));
+        let (destination, _) = Testbed::new(machine).run(async |context| {
+            let schedule = schedule_for(context, "/srv/disk/b".as_ref(), 1, None).await.unwrap();
+            let destination = Destination::Scheduled(schedule);
+            assert!(destination.open(context).is_ok());
+            destination
+        });
+        let (refusal, _) =
+            Testbed::new(FakeHost::ready()).run(async |context| destination.open(context).err());
+        assert_eq!(refusal.unwrap().to_string(), "the disk of the local backups is not mounted at /srv/disk");
     }
 
     #[test]

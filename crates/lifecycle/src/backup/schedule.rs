@@ -16,7 +16,7 @@ use kubeadm::{Context, Event};
 use pki::BackupKey;
 use storage::Address;
 
-use super::local::default_directory;
+use super::local::{default_directory, disk_of};
 use super::notes::{BackupNote, Seen};
 use super::proof::Flaw;
 use super::sender::{self, Sender};
@@ -117,7 +117,8 @@ pub async fn prove(
     timer.prove(context, &listing_command(&place, sender.cluster()))?;
     let (proven, flaw) = sender.send_first(&policy, folder).await?;
     let Place { credentials, trust, .. } = place.clone();
-    let schedule = Schedule { policy, credentials, trust, given_key: settings.key.clone() };
+    let disk = disk_of(context, &policy)?;
+    let schedule = Schedule { policy, credentials, trust, given_key: settings.key.clone(), disk };
     Ok(ProvenSchedule {
         schedule,
         seen: sender.seen(Some(proven.time)),

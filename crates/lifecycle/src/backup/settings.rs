@@ -81,6 +81,9 @@ pub struct Schedule {
     /// The file that the administrator has named. The schedule uses its own copy: see [`Self::key_file`].
     #[serde(rename = "key")]
     pub given_key: PathBuf,
+    /// The mount point of the disk that had the administrator's directory when it was scheduled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<PathBuf>,
 }
 
 /// The target that a command works with.
@@ -157,6 +160,16 @@ impl Schedule {
             .into_iter()
             .filter_map(|it| Self::load(context, it).ok()?)
             .collect()
+    }
+
+    /// Fails if the disk of the schedule's directory is not mounted. Backups would fill the disk below it, and be hidden later.
+    fn require_disk(&self, context: Context<'_>) -> Result<(), BackupError> {
+        match &self.disk {
+            Some(disk) if context.host.mounts()?.iter().all(|mount| mount.target != *disk) => {
+                Err(BackupError::NotMounted { disk: disk.clone() })
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Which of the node's schedules this is.
@@ -255,6 +268,7 @@ impl Destination {
         match self {
             Self::Named(place) => place.open(context, &context.outbound_proxies()?, false),
             Self::Scheduled(schedule) | Self::Once(schedule) => {
+                schedule.require_disk(context)?;
                 schedule.place().open(context, &passed_on(context, BACKUP_TIMER, &[DRILL_TIMER])?, true)
             }
         }
