@@ -28,7 +28,7 @@ pub struct SavedHost {
     lacks_local_backups: bool,
 }
 
-/// A path that belongs to the user or to a group of a component.
+/// A path that belongs to the user or to a group of a component, or that a static Pod of the administrator mounts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SavedOwner {
     pub path: PathBuf,
@@ -37,14 +37,27 @@ pub(super) struct SavedOwner {
     pub mode: u32,
 }
 
+impl SavedOwner {
+    /// Follows links. Other users can never write what comes back.
+    fn observe(host: &dyn Observe, path: &Path) -> Result<Option<Self>, HostError> {
+        let info = host.canonical(path)?.map(|real| host.info(&real)).transpose()?.flatten();
+        Ok(info.map(|info| Self {
+            path: path.into(),
+            user: info.uid,
+            group: info.gid,
+            mode: info.mode & 0o775,
+        }))
+    }
+}
+
 impl SavedHost {
-    /// Observes this host, of which a backup has these files.
-    pub fn observe(context: Context<'_>, files: &[PathBuf]) -> Result<Self, HostError> {
+    /// Observes this host, of which a backup has these files. The administrator's own static Pods have `mounted` some of them.
+    pub fn observe(context: Context<'_>, files: &[PathBuf], mounted: &[PathBuf]) -> Result<Self, HostError> {
         let host = context.host;
         let manifests = Component::ALL.into_iter().filter_map(|it| Manifest::read(host, it).transpose());
         let manifests = manifests.collect::<Result<Vec<_>, _>>()?;
         Ok(Self {
-            owners: observe_owners(host, &manifests, files)?,
+            owners: [observe_mounted(host, mounted)?, observe_owners(host, &manifests, files)?].concat(),
             timers: SavedTimer::observe_all(host)?,
             lacks_local_backups: Note::LocalBackupsOff.of(context).exists(host),
         })
@@ -93,6 +106,13 @@ impl SavedHost {
     }
 }
 
+/// An image chooses its own user, so these files and their directories below `/etc` keep any owner and their mode.
+fn observe_mounted(host: &dyn Observe, files: &[PathBuf]) -> Result<Vec<SavedOwner>, HostError> {
+    let paths = files.iter().flat_map(|file| file.ancestors());
+    let paths: BTreeSet<&Path> = paths.filter(|path| !Path::new(KUBERNETES_DIR).starts_with(path)).collect();
+    paths.into_iter().filter_map(|path| SavedOwner::observe(host, path).transpose()).collect()
+}
+
 /// Only the IDs that a manifest names mean the same on another host. Any other could give a key to a stranger there.
 fn observe_owners(
     host: &dyn Observe,
@@ -110,17 +130,10 @@ fn observe_owners(
     let paths: BTreeSet<&Path> = paths.filter(|path| volumes.iter().any(|it| path.starts_with(it))).collect();
     let mut owners = Vec::new();
     for path in paths.into_iter().filter(|_| !users.is_empty()) {
-        let Some(info) = host.canonical(path)?.map(|real| host.info(&real)).transpose()?.flatten() else {
-            continue;
-        };
-        if users.iter().any(|user| user.shares(info.uid, info.gid)) {
-            let widest = if path.extension().is_some_and(|it| it == "key") { 0o640 } else { 0o775 };
-            owners.push(SavedOwner {
-                path: path.into(),
-                user: info.uid,
-                group: info.gid,
-                mode: info.mode & widest,
-            });
+        let Some(owner) = SavedOwner::observe(host, path)? else { continue };
+        if users.iter().any(|user| user.shares(owner.user, owner.group)) {
+            let is_key = path.extension().is_some_and(|it| it == "key");
+            owners.push(SavedOwner { mode: if is_key { owner.mode & 0o640 } else { owner.mode }, ..owner });
         }
     }
     Ok(owners)

@@ -199,10 +199,23 @@ fn only_the_owners_that_a_manifest_names_are_saved() {
         machine.file(file.to_str().unwrap(), "").owned(file.to_str().unwrap(), user, 0, 0o644);
     }
     let owners =
-        Testbed::new(machine).run(async |context| SavedHost::observe(context, &files).unwrap().owners).0;
+        Testbed::new(machine).run(async |context| SavedHost::observe(context, &files, &[]).unwrap().owners).0;
     assert_eq!(
         Vec::from_iter(owners.iter().map(|it| (&it.path, it.user, it.mode))),
         [(&files[0], 998, 0o640)]
+    );
+}
+
+#[test]
+fn what_an_own_static_pod_mounts_keeps_its_owners() {
+    let (mut machine, files) = (FakeHost::ready(), ["/etc/haproxy/haproxy.cfg".into()]);
+    machine.file("/etc/haproxy/haproxy.cfg", "").owned("/etc/haproxy/haproxy.cfg", 0, 0, 0o666);
+    machine.owned("/etc/haproxy", 0, 99, 0o750);
+    let (saved, _) =
+        Testbed::new(machine).run(async |context| SavedHost::observe(context, &files, &files).unwrap());
+    assert_eq!(
+        Vec::from_iter(saved.owners.iter().map(|it| (it.path.to_str().unwrap(), it.group, it.mode))),
+        [("/etc/haproxy", 99, 0o750), ("/etc/haproxy/haproxy.cfg", 0, 0o664)]
     );
 }
 

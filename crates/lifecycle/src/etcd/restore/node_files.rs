@@ -37,9 +37,7 @@ impl NodeFiles {
                 |it: &Manifest| file_arguments(it).any(|(_, file)| it.on_host(file).as_deref() == Some(path));
             manifests.iter().any(names)
         };
-        let static_pods =
-            backup.node_files.iter().filter(|file| file.path_on_node().starts_with(MANIFESTS_DIR));
-        let mounted = Vec::from_iter(static_pods.flat_map(Kept::mounted_configuration));
+        let mounted = Kept::mounted_by_static_pods(&backup.node_files);
         let (layout, mut chosen) = (NodeLayout::observe(host), Self::default());
         for kept in &backup.node_files {
             let file = SavedFile { path: kept.path_on_node(), ..kept.saved() };

@@ -49,8 +49,13 @@ impl Kept {
         Self::read(host, FoundFile { path, ..found })
     }
 
-    /// If this is the manifest of a static Pod, what that mounts below `/etc`, such as the configuration of haproxy.
-    pub fn mounted_configuration(&self) -> Vec<PathBuf> {
+    /// What the administrator's own static Pods among these files mount below `/etc`, such as the configuration of haproxy.
+    pub fn mounted_by_static_pods(files: &[Self]) -> Vec<PathBuf> {
+        let static_pods = files.iter().filter(|file| file.path_on_node().starts_with(MANIFESTS_DIR));
+        static_pods.flat_map(Self::mounted_configuration).collect()
+    }
+
+    fn mounted_configuration(&self) -> Vec<PathBuf> {
         let pod = yaml::parse(&String::from_utf8_lossy(self.content().expose())).map(|it| it.root.to_json());
         let volumes = pod.iter().filter_map(|pod| pod["spec"]["volumes"].as_array()).flatten();
         let paths = volumes.filter_map(|volume| volume["hostPath"]["path"].as_str()).map(PathBuf::from);
@@ -156,7 +161,7 @@ pub(super) fn volumes(
     Ok((kept, large))
 }
 
-/// A restore does not know the modes of directories, so a file in a closed one is saved as private.
+/// Directories get their modes back only with `init`, so a file in a closed one is saved as private.
 fn as_private_as_its_directory(host: &dyn Observe, mut file: FoundFile) -> Result<FoundFile, SealError> {
     for directory in file.real_path.ancestors().skip(1) {
         if host.info(directory)?.is_some_and(|info| info.mode & 0o001 == 0) {
@@ -175,8 +180,12 @@ pub(super) fn drop_personal_copies(host: &dyn Observe, kept: &mut Vec<Kept>) -> 
 }
 
 /// Returns what `saved` lacks of the node's own files and of those that something reads. Entries that are too large for
-/// configuration are left out.
-pub(super) fn node_files(host: &dyn Observe, saved: &[Kept]) -> Result<Vec<Kept>, SealError> {
+/// configuration are left out, and added to `too_large` if a static Pod mounts them.
+pub(super) fn node_files(
+    host: &dyn Observe,
+    saved: &[Kept],
+    too_large: &mut Vec<PathBuf>,
+) -> Result<Vec<Kept>, SealError> {
     let mut known: BTreeSet<PathBuf> = saved.iter().map(|file| file.path.clone()).collect();
     known.extend(Component::ALL.map(|component| component.manifest().into()));
     let (mut kept, mut links) = (Vec::new(), BTreeMap::<String, String>::new());
@@ -203,13 +212,14 @@ pub(super) fn node_files(host: &dyn Observe, saved: &[Kept]) -> Result<Vec<Kept>
             }
         }
     }
-    let static_pods = kept.iter().filter(|file| file.path_on_node().starts_with(MANIFESTS_DIR));
-    for path in Vec::from_iter(static_pods.flat_map(Kept::mounted_configuration)) {
+    for path in Kept::mounted_by_static_pods(&kept) {
         let search = FileSearch::of(host, &path, VOLUME_LIMIT, SearchScope::NotOfMachines)?;
-        if !search.is_too_large() {
-            for found in search.found.into_iter().filter(|found| known.insert(found.path.clone())) {
-                kept.push(Kept::of_node(host, as_private_as_its_directory(host, found)?)?);
-            }
+        if search.is_too_large() {
+            too_large.push(path);
+            continue;
+        }
+        for found in search.found.into_iter().filter(|found| known.insert(found.path.clone())) {
+            kept.push(Kept::of_node(host, as_private_as_its_directory(host, found)?)?);
         }
     }
     kept.push(Kept::generated(NODE_LINKS.into(), &serde_json::json!(links).to_string()));

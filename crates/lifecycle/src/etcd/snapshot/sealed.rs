@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use cluster::artifacts::static_pod::Component;
+use cluster::artifacts::static_pod::{Component, ETCD_CERTIFICATES};
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
 use cluster::etcd::snapshot::{SnapshotError, Source};
 use host::diagnostic::ExitStatus;
@@ -15,6 +15,7 @@ use kubeadm::Context;
 use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::init::SavedHost;
 use kubeadm::observed::manifest::Manifest;
+use kubeadm::observed::node_files::is_of_machines;
 use kubeadm::observed::restored;
 use kubeadm::situation::{SERVER_TIMEOUT, responding_server};
 use pki::{AGE_MAGIC, BackupKey, BackupKeyError, CertificateKey};
@@ -116,10 +117,19 @@ pub(crate) async fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<Path
     let host = context.host;
     let manifests =
         Component::CONTROL_PLANE.into_iter().filter_map(|it| Manifest::read(host, it).transpose());
-    let (mut kept, left) = collect(host, &manifests.collect::<Result<Vec<_>, _>>()?)?;
-    kept.extend(kept::node_files(host, &kept)?);
+    let (mut kept, mut left) = collect(host, &manifests.collect::<Result<Vec<_>, _>>()?)?;
+    kept.extend(kept::node_files(host, &kept, &mut left)?);
     kept::drop_personal_copies(host, &mut kept)?;
-    let saved_host = SavedHost::observe(context, &Vec::from_iter(kept.iter().map(Kept::path_on_node)))?;
+    let volumes = Kept::mounted_by_static_pods(&kept);
+    let is_mounted = |path: &PathBuf| {
+        volumes.iter().any(|it| path.starts_with(it))
+            && !is_of_machines(path, path)
+            && !path.starts_with(ETCD_CERTIFICATES)
+    };
+    let mounted =
+        Vec::from_iter(kept.iter().filter(|it| it.is_node_file()).map(Kept::path_on_node).filter(is_mounted));
+    let saved_host =
+        SavedHost::observe(context, &Vec::from_iter(kept.iter().map(Kept::path_on_node)), &mounted)?;
     kept.push(Kept::generated(restored::saved_host(context), &saved_host.render()));
     // The manifests must not come back in their own place: they name this machine. `init` gives them another name and address.
     for component in Component::ALL.into_iter().filter(|it| host.exists(it.manifest().as_ref())) {
