@@ -24,10 +24,9 @@ fn responses(unreadable: &[&str], lines: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn no_request_has_the_name_of_another_or_of_a_group() {
+fn no_request_has_the_name_of_another() {
     for handler in Handler::all() {
-        let is_covered = |other: &&Handler| Path::new(other.name).starts_with(handler.name);
-        assert_eq!(Handler::all().filter(is_covered).count(), 1, "{}", handler.name);
+        assert_eq!(Handler::all().filter(|other| other.name == handler.name).count(), 1, "{}", handler.name);
     }
 }
 

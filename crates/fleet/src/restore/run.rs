@@ -362,12 +362,11 @@ impl Restore<'_> {
         living.extend(order.remains.members.iter().flat_map(|(_, member)| member.responding.clone()));
         let lost = file.hosts.iter().map(|host| &host.name).chain(order.gone).cloned().collect();
         let is_cleaned = order.course.resumed.as_ref().is_some_and(|record| record.is_cleaned);
-        let removed = site.connection.query(&ForgetLostNodes {
+        site.connection.query(&ForgetLostNodes {
             lost,
             living,
             is_rewound: order.course.data != Data::Living && !is_cleaned,
-        })?;
-        Ok(removed.unwrap_or_default())
+        })
     }
 }
 

@@ -202,7 +202,7 @@ impl Request for WithdrawInvitation {
     }
 }
 
-/// Removes nodes from a restored cluster. The answer names them; that of 0.4.0 is `None`.
+/// Removes nodes from a restored cluster. The answer names them.
 #[derive(Serialize, Deserialize)]
 pub struct ForgetLostNodes {
     /// The nodes to remove, unless they are living.
@@ -214,13 +214,13 @@ pub struct ForgetLostNodes {
 }
 
 impl Request for ForgetLostNodes {
-    type Answer = Option<Vec<String>>;
+    type Answer = Vec<String>;
     const NAME: &str = "forgetLost";
     const DOING: &str = "removing lost nodes";
     const AFTER_FAILED_READ: AfterFailedRead = AfterFailedRead::Continue;
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
-        Ok(Some(forget_lost(agent.context, &self.lost, &self.living, self.is_rewound).await?))
+        Ok(forget_lost(agent.context, &self.lost, &self.living, self.is_rewound).await?)
     }
 }
 

@@ -26,7 +26,7 @@ pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(120);
 pub trait Request: Serialize + DeserializeOwned {
     /// What the agent returns.
     type Answer: Serialize + DeserializeOwned;
-    /// The name in the request's line. A slash separates the name of a group from the name in that group.
+    /// The name in the request's line.
     const NAME: &str;
     /// What the host was doing, for the error if it refuses.
     const DOING: &str;

@@ -1,7 +1,7 @@
 //! The lines of requests and answers.
 //!
 //! A request without fields is its name, `"facts"`, and any other is an object with its name as the only key,
-//! `{"uncordon":{"node":"w1"}}`. The name of a group is one more such object around it: `{"member":"halt"}`.
+//! `{"uncordon":{"node":"w1"}}`.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -11,23 +11,19 @@ use super::{Refusal, Request};
 /// Returns the line of a request, without a line ending.
 pub fn render_request<R: Request>(request: &R) -> String {
     // Only a path that is not UTF-8 cannot be serialized. The line is then no JSON, and the agent refuses it.
-    enclose(R::NAME, serde_json::to_string(request).unwrap_or_default())
-}
-
-fn enclose(name: &str, fields: String) -> String {
-    name.rsplit('/').fold(fields, |inner, key| match inner.as_str() {
-        "null" => format!("\"{key}\""),
-        inner => format!("{{\"{key}\":{inner}}}"),
-    })
+    match serde_json::to_string(request).unwrap_or_default().as_str() {
+        "null" => format!("\"{}\"", R::NAME),
+        fields => format!("{{\"{}\":{fields}}}", R::NAME),
+    }
 }
 
 /// Returns the fields of a request if it has this name. They are null for a request without fields.
 pub fn fields_of<'a>(request: &'a Value, name: &str) -> Option<&'a Value> {
-    name.split('/').try_fold(request, |outer, key| match outer {
-        Value::String(bare) if bare == key => Some(&Value::Null),
-        Value::Object(object) if object.len() == 1 => object.get(key),
+    match request {
+        Value::String(bare) if bare == name => Some(&Value::Null),
+        Value::Object(object) if object.len() == 1 => object.get(name),
         _ => None,
-    })
+    }
 }
 
 /// Returns the line of an answer or a refusal, without a line ending.

@@ -101,7 +101,7 @@ impl Cluster {
     pub(super) fn observe_add_ons(&self, request: &str, argument: &Value) -> Option<Value> {
         Some(match request {
             "workloadHold" => Value::Null,
-            "manifests Inventory" => {
+            "manifests/Inventory" => {
                 let mut inventory = Inventory::default();
                 inventory.entries.extend(self.add_ons.entries.iter().map(|(id, is_finished)| {
                     InventoryEntry {
@@ -113,16 +113,16 @@ impl Cluster {
                 }));
                 json!(inventory)
             }
-            "manifests Compare" => {
+            "manifests/Compare" => {
                 let compare = |id: ObjectId| {
                     let outcome =
                         if self.has_entry(&id.name) { ObjectOutcome::Same } else { ObjectOutcome::Missing };
                     ObjectComparison { id, outcome, kubectl_fields: None }
                 };
-                json!(Vec::from_iter(ids(&argument["Compare"]).into_iter().map(compare)))
+                json!(Vec::from_iter(ids(argument).into_iter().map(compare)))
             }
-            "manifests Await" => {
-                let awaited: Vec<ObjectId> = from_value(argument["Await"].clone()).unwrap();
+            "manifests/Await" => {
+                let awaited: Vec<ObjectId> = from_value(argument.clone()).unwrap();
                 let obstacle = |object: ObjectId| {
                     Some(Obstacle { reason: self.trouble_of(&object)?.into(), object, is_lasting: false })
                 };
@@ -133,13 +133,13 @@ impl Cluster {
     }
 
     pub(super) fn change_add_ons(&mut self, request: &str, argument: &Value) -> Value {
-        if request == "manifests Finish" {
-            let name = &argument["Finish"]["entry"];
+        if request == "manifests/Finish" {
+            let name = &argument["entry"];
             self.add_ons.entries.iter_mut().for_each(|(id, is_finished)| *is_finished |= *name == id.name);
             return Value::Null;
         }
-        let applied = ids(&argument["Apply"]["objects"]);
-        if !self.has_entry(argument["Apply"]["entry"].as_str().unwrap()) {
+        let applied = ids(&argument["objects"]);
+        if !self.has_entry(argument["entry"].as_str().unwrap()) {
             self.add_ons.entries.extend(applied.iter().map(|id| (id.clone(), false)));
         }
         self.run_controller();
@@ -159,7 +159,7 @@ fn with_controller() -> World {
 fn checked(log: &Log) -> Vec<&String> {
     log.calls
         .iter()
-        .filter(|(_, calls)| calls.iter().any(|call| call == "function probe"))
+        .filter(|(_, calls)| calls.iter().any(|call| call == "function/probe"))
         .map(|(host, _)| host)
         .collect()
 }
@@ -251,7 +251,7 @@ fn an_initialized_node_that_was_not_seen_to_work_is_checked_by_the_next_run() {
     for script in [Script::default(), confirmed(Scope::Arriving)] {
         let mut world = with_controller();
         let calls = world.clone().apply(&script).calls;
-        let check = calls["cp1"].iter().position(|call| call == "function choosePod").unwrap();
+        let check = calls["cp1"].iter().position(|call| call == "function/choosePod").unwrap();
         let log =
             world.apply(&Script { failing: Some(("cp1".into(), check, Mishap::Refusal)), ..script.clone() });
         assert_eq!(log.code(), Some("cluster.not-working"));

@@ -132,14 +132,14 @@ impl Cluster {
     /// Responds to a request that changes nothing which outlasts the session. Returns `None` for all other calls.
     pub(super) fn observe(&self, sessions: &mut Sessions, host: &str, call: Call<'_>) -> Option<Value> {
         let (machine, argument) = (&self.machines[host], argument_of(call));
-        Some(match name_of(call).as_str() {
+        Some(match call.name().as_str() {
             "facts" => {
                 if sessions.locks.contains_key(host) {
                     sessions.unchecked.remove(host);
                 }
                 json!(HostFacts { clock: jiff::Timestamp::now().as_second(), ..machine.facts.clone() })
             }
-            "nodes" | "move storedNodes" => json!(Vec::from_iter(self.nodes.values())),
+            "nodes" | "move/storedNodes" => json!(Vec::from_iter(self.nodes.values())),
             "edits" => json!([]),
             "situation" | "features" | "foreseeDrains" | "nodeService" => json!({}),
             "etcdMembers" | "confirm" | "backupKey" => Value::Null,
@@ -167,18 +167,18 @@ impl Cluster {
                 (sessions.reserved_by, sessions.lacks_reservation) = (Some(host.into()), false);
                 Value::Null
             }
-            "move plan" => {
+            "move/plan" => {
                 let stage = machine.facts.moving.as_ref().map_or(Stage::Begun, |(_, stage)| *stage);
                 let note = json!({
-                    "relocation": argument["plan"], "stage": stage, "files": [], "certificates": {}, "addsNodeIp": false,
+                    "relocation": argument, "stage": stage, "files": [], "certificates": {}, "addsNodeIp": false,
                 });
                 json!({ "note": note, "certificates": [], "signedElsewhere": [], "ofOthers": [], "warnings": [] })
             }
-            "move checkOutage" | "function deletePod" => Value::Null,
-            "function choosePod" => json!({ "name": "check", "image": { "Ok": "pause" } }),
-            "function targets" => json!({ "podRanges": [], "policy": "None" }),
-            "function listUnchecked" => json!(self.unchecked),
-            "function probe" => json!({ "Dns": "Works" }),
+            "move/checkOutage" | "function/deletePod" => Value::Null,
+            "function/choosePod" => json!({ "name": "check", "image": { "Ok": "pause" } }),
+            "function/targets" => json!({ "podRanges": [], "policy": "None" }),
+            "function/listUnchecked" => json!(self.unchecked),
+            "function/probe" => json!({ "Dns": "Works" }),
             other => return self.observe_add_ons(other, argument),
         })
     }
@@ -188,7 +188,7 @@ impl Cluster {
         let argument = argument_of(call);
         match call {
             Call::Command { words, input } => self.run(sessions, host, words, input),
-            Call::Request(_) => return self.answer(sessions, host, &name_of(call), argument),
+            Call::Request(_) => return self.answer(sessions, host, &call.name(), argument),
             Call::Upload(_) | Call::Remove(_) | Call::End => {}
         }
         Value::Null
@@ -216,30 +216,29 @@ impl Cluster {
                 (node.marks, node.applied) = (request.applied.clone(), request.applied);
             }
             "endRestore" => machine.facts.restore.record = None,
-            "move begin" => {
-                let relocation: Relocation =
-                    from_value(argument["begin"]["note"]["relocation"].clone()).unwrap();
+            "move/begin" => {
+                let relocation: Relocation = from_value(argument["note"]["relocation"].clone()).unwrap();
                 machine.facts.moving.get_or_insert((relocation, Stage::Begun));
             }
-            "move switch" | "move finish" => {
+            "move/switch" | "move/finish" => {
                 let (relocation, stage) = machine.facts.moving.as_mut().unwrap();
                 if let Some(new) = relocation.address {
                     machine.facts.addresses.of_kubelet = vec![new];
                 }
-                if name == "move finish" {
+                if name == "move/finish" {
                     *stage = Stage::Moved;
                     return json!([]);
                 }
                 *stage = Stage::Switched.max(*stage);
             }
-            "function markUnchecked" => {
-                let MarkUnchecked { node, before } = from_value(argument["markUnchecked"].clone()).unwrap();
+            "function/markUnchecked" => {
+                let MarkUnchecked { node, before } = from_value(argument.clone()).unwrap();
                 self.unchecked.remove(&node);
                 self.unchecked.extend(before.map(|before| (node, before)));
             }
-            "move end" => machine.facts.moving = None,
-            "renewUnits" | "names" | "formerPatches" | "linkFiles" | "labels" | "move trustAddresses" => {}
-            "manifests Apply" | "manifests Finish" => return self.change_add_ons(name, argument),
+            "move/end" => machine.facts.moving = None,
+            "renewUnits" | "names" | "formerPatches" | "linkFiles" | "labels" | "move/trustAddresses" => {}
+            "manifests/Apply" | "manifests/Finish" => return self.change_add_ons(name, argument),
             other => panic!("{host} does not know the request {other}"),
         }
         Value::Null
@@ -332,16 +331,6 @@ impl Cluster {
             is_news: *wanted != self.remembered_documents,
             ..SettingChanges::default()
         }
-    }
-}
-
-/// The name of a call. That of a move, of a check of function or of manifests includes its part.
-pub(super) fn name_of(call: Call<'_>) -> String {
-    match call.name().as_str() {
-        group @ ("move" | "function" | "manifests") => {
-            format!("{group} {}", Call::Request(argument_of(call)).name())
-        }
-        name => name.into(),
     }
 }
 

@@ -91,7 +91,7 @@ fn all_stages_of_an_upgrade_run_and_the_worker_needs_only_one() {
     done_without_w1(&log);
     assert_eq!(log.reports.len(), 1);
     assert_eq!(
-        log.calls["cp1"].iter().filter(|call| *call == "manifests Await").count(),
+        log.calls["cp1"].iter().filter(|call| *call == "manifests/Await").count(),
         2,
         "waits for kube-proxy"
     );

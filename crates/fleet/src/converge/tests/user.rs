@@ -10,7 +10,7 @@ use kubeadm::testbed::Testbed;
 use kubeadm::testbed::fake_host::FakeHost;
 use serde_json::Value;
 
-use super::cluster::{Cluster, Sessions, name_of};
+use super::cluster::{Cluster, Sessions};
 use crate::FleetError;
 use crate::bundles::WantedBundle;
 use crate::conclusion::FailedRun;
@@ -135,7 +135,7 @@ impl Shared {
         }
         let calls = self.log.calls.entry(host.into()).or_default();
         let failing = self.failing.take_if(|(name, number, _)| name == host && *number == calls.len());
-        calls.push(name_of(call));
+        calls.push(call.name());
         if self.cluster.machines[host].is_off {
             return Err(OFF.into());
         }
@@ -154,7 +154,7 @@ impl Shared {
     fn carry_out(&mut self, host: &str, call: Call<'_>) -> Value {
         let Log { sessions, changes, .. } = &mut self.log;
         self.cluster.observe(sessions, host, call).unwrap_or_else(|| {
-            let name = name_of(call);
+            let name = call.name();
             if !NEED_NO_LOCK.contains(&name.as_str()) {
                 sessions.require_locks(host, &name);
                 changes.push(format!("{host} {name}"));

@@ -11,7 +11,7 @@ use crate::supply::Supplies;
 
 const STALE: &str = "the course";
 
-/// Runs a forced restore in which `failing` fails. Returns the calls, such as `cp2 member`, and whether the run has succeeded.
+/// Runs a forced restore in which `failing` fails. Returns the calls, such as `cp2 member/halt`, and whether the run has succeeded.
 fn play(case: &Case, failing: &'static str) -> (Vec<String>, bool) {
     let calls = Arc::new(Mutex::new(Vec::new()));
     let noted = Arc::clone(&calls);
@@ -23,6 +23,7 @@ fn play(case: &Case, failing: &'static str) -> (Vec<String>, bool) {
         noted.lock().unwrap().push(name.clone());
         match call.name().as_str() {
             _ if name == failing => Err("it fails".to_owned()),
+            "forgetLost" => Ok(json!([])),
             "facts" => Ok(json!(HostFacts::default())),
             "backupBefore" => Ok(json!(lifecycle::backup::BackupBefore::default())),
             _ => Ok(Value::Null),
@@ -73,7 +74,7 @@ fn no_member_is_halted_before_the_backup_is_uploaded_and_verified() {
         "cp1 recordRestore",
     ]
     .map(last);
-    assert!(has_succeeded && order.is_sorted() && order[4] < last("cp2 member"), "{calls:?}");
+    assert!(has_succeeded && order.is_sorted() && order[4] < last("cp2 member/halt"), "{calls:?}");
 }
 
 #[test]
