@@ -91,6 +91,9 @@ pub enum EndpointError {
     /// Another program listens on the proxy's port.
     #[error("another program listens on port {port}")]
     PortTaken { port: u16 },
+    /// The node still has the proxy of Kubewright 0.2.0.
+    #[error("the proxy of this node is haproxy, with {path}, and Kubewright no longer manages that")]
+    Haproxy { path: &'static str },
     /// The program was not started by the proxy's service.
     #[error("the standard input of the proxy is no listening socket")]
     NoSocket(#[source] std::io::Error),
@@ -126,7 +129,7 @@ impl Explain for EndpointError {
             Self::Astray { .. } => Code("endpoint.astray"),
             Self::InUse { .. } | Self::Followers { .. } | Self::Workloads { .. } => Code("endpoint.in-use"),
             Self::RouterTaken { .. } => Code("endpoint.router-taken"),
-            Self::PortTaken { .. } => Code("endpoint.port-taken"),
+            Self::PortTaken { .. } | Self::Haproxy { .. } => Code("endpoint.port-taken"),
             Self::NoSocket(_) => Code("endpoint.no-socket"),
             Self::NoInterface { .. } => Code("endpoint.no-interface"),
             Self::NoServers => Code("endpoint.no-servers"),
@@ -167,6 +170,8 @@ impl Explain for EndpointError {
             Self::PortTaken { port } => {
                 format!("choose another port with --port, or find the program: ss -ltnp sport = :{port}")
             }
+            Self::Haproxy { .. } => "haproxy keeps running, but learns of no new API servers; to replace it, run this \
+                 with Kubewright 0.5.0: kubewright endpoint proxy start".into(),
             Self::NoSocket(_) => "start the proxy as a service: kubewright endpoint proxy start".into(),
             Self::NoInterface { .. } => "choose one from the output of `ip address`: --interface eth0".into(),
             Self::NoServers => "add the address of one: kubewright endpoint proxy start 10.0.0.11:6443".into(),

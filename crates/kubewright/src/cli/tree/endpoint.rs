@@ -104,8 +104,7 @@ the kubelet can use it from the start. Nothing has to be installed.
 
 By default the proxy listens on 127.0.0.1, for this node only: run one on every node.
 
-If there is a proxy, all settings stay as they are unless you name others. If an earlier release of Kubewright has started haproxy,
-the new proxy takes over: first it accepts connections as well, then haproxy ends."#,
+If there is a proxy, all settings stay as they are unless you name others."#,
         )
         .example(
             r#"  # On every machine, before 'init' or 'join'

@@ -173,10 +173,6 @@ fn text(found: &ProxyStatus) -> String {
     let state = if found.is_running { "is running" } else { "is not running" };
     let place = if found.is_shared { "port" } else { "127.0.0.1, port" };
     let mut text = format!("The proxy {state}: {place} {}\n", found.port);
-    if found.is_haproxy {
-        text +=
-            "It is haproxy, started by an earlier release. To replace it: kubewright endpoint proxy start\n";
-    }
     if let Some((address, is_here)) = found.virtual_address {
         let place = if is_here { "on this node" } else { "not on this node" };
         text += &format!("Virtual address: {address}, {place}\n");
@@ -184,10 +180,9 @@ fn text(found: &ProxyStatus) -> String {
     if let Some(zone) = &found.zone {
         text += &format!("Zone: {}\n", table::cell(zone));
     }
-    if let Some((seconds, is_adaptive)) = found.check_every {
-        let rule = if is_adaptive { ", following the number of nodes" } else { "" };
-        text += &format!("Checks: every {seconds}s{rule}\n");
-    }
+    let (seconds, is_adaptive) = found.check_every;
+    let rule = if is_adaptive { ", following the number of nodes" } else { "" };
+    text += &format!("Checks: every {seconds}s{rule}\n");
     let mut rows = String::from("API SERVER\tZONE\tSTATE\n");
     for server in &found.servers {
         let zone = server.zone.as_deref().unwrap_or("-");
@@ -212,20 +207,17 @@ fn document(found: Option<&ProxyStatus>) -> Document {
         let fields = [("address", Document::text(address.to_string())), ("here", Document::Bool(is_here))];
         Document::Object(fields.into())
     });
-    let checks = found.check_every.map_or(Document::Null, |(seconds, is_adaptive)| {
-        let fields =
-            [("everySeconds", Document::Number(seconds.into())), ("adaptive", Document::Bool(is_adaptive))];
-        Document::Object(fields.into())
-    });
+    let (seconds, is_adaptive) = found.check_every;
+    let checks =
+        [("everySeconds", Document::Number(seconds.into())), ("adaptive", Document::Bool(is_adaptive))];
     let fields = [
         ("installed", Document::Bool(true)),
         ("running", Document::Bool(found.is_running)),
-        ("haproxy", Document::Bool(found.is_haproxy)),
         ("port", Document::Number(found.port.into())),
         ("shared", Document::Bool(found.is_shared)),
         ("virtualAddress", address),
         ("zone", found.zone.as_deref().map_or(Document::Null, Document::text)),
-        ("checks", checks),
+        ("checks", Document::Object(checks.into())),
         ("servers", Document::List(found.servers.iter().map(server).collect())),
     ];
     Document::own_kind("ProxyStatus", fields)
@@ -246,10 +238,9 @@ mod tests {
             port: 7443,
             is_shared: false,
             is_running: true,
-            is_haproxy: false,
             virtual_address: None,
             zone: Some("a".into()),
-            check_every: Some((10, true)),
+            check_every: (10, true),
             servers: vec![server],
         };
         let shown = text(&found);

@@ -9,12 +9,10 @@ use cluster::api::endpoint::{join_host_port, parse_host_port};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_KUBECONFIG};
 use cluster::kube::{Client, Connection, Deadline, Poll};
-use host::service::ServiceAction;
 use host::{Host, HostError};
 use kubeadm::Context;
 
 use super::EndpointError;
-use super::former::KEEPALIVED_UNIT;
 use super::settings::Settings;
 use super::virtual_address::VirtualAddress;
 use crate::endpoint::endpoint_host::read;
@@ -81,10 +79,6 @@ async fn give_up(
 
 /// Lets this node take part in the election for the virtual address, or withdraws it.
 fn take_part(host: &dyn Host, installed: &Settings, may_have: bool) -> Result<(), HostError> {
-    if Settings::read(host)?.is_none() {
-        let action = if may_have { ServiceAction::Start } else { ServiceAction::Stop };
-        return host.service(action, KEEPALIVED_UNIT);
-    }
     let virtual_address = installed.virtual_address.clone().filter(|_| may_have);
     Settings { virtual_address, ..installed.clone() }.write(host)
 }

@@ -6,7 +6,6 @@
 //!
 //! Like the container runtime, the proxy starts before the node joins and stays when the node is reset.
 
-mod former;
 mod handover;
 mod interval;
 mod jitter;
@@ -133,21 +132,18 @@ pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<Strin
     Ok(self::address(context.host).unwrap_or_default())
 }
 
-/// Replaces an installed proxy with the one of this release, whichever release installed it. The holder of a virtual address
-/// changes only at its next start, because the address would move.
+/// Restarts an installed proxy with the binary of this release. The holder of a virtual address changes only at its next
+/// start, because the address would move.
 pub async fn renew(context: Context<'_>) -> Result<(), EndpointError> {
-    if let Some(settings) = Settings::read(context.host)? {
-        let _permit = Permit::on_host(context, Operation::ProxyStart)?;
-        let program = units::write(context.host, settings.listener)?;
-        let running = Service::observe(context.host, units::SERVICE).and_then(|it| it.executable);
-        if running.is_some_and(|it| it == program || settings.holds_address(context.host)) {
-            return Ok(units::begin_refresh(context.host)?);
-        }
+    let Some(settings) = units::installed(context.host)? else { return Ok(()) };
+    let permit = Permit::on_host(context, Operation::ProxyStart)?;
+    let program = units::write(context.host, settings.listener)?;
+    let running = Service::observe(context.host, units::SERVICE).and_then(|it| it.executable);
+    if running.is_some_and(|it| it == program || settings.holds_address(context.host)) {
+        return Ok(units::begin_refresh(context.host)?);
     }
-    if units::installed(context.host)?.is_some() {
-        start(context, &ProxyRequest::default()).await?;
-    }
-    Ok(())
+    drop(permit);
+    start(context, &ProxyRequest::default()).await.map(drop)
 }
 
 /// Removes the proxy, and returns whether there was one.
@@ -163,7 +159,7 @@ pub async fn stop(context: Context<'_>) -> Result<bool, EndpointError> {
 
 /// The address of a host's proxy; `None` if it has none.
 pub(crate) fn address(host: &dyn Observe) -> Option<String> {
-    let settings = units::installed(host).ok()??;
+    let settings = Settings::read(host).ok()??;
     let address = settings.virtual_address.map_or(IpAddr::from([127, 0, 0, 1]), |it| it.address);
     Some(join_host_port(&address.to_string(), &settings.listener.port().to_string()))
 }
@@ -185,12 +181,11 @@ fn own_server(context: Context<'_>) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use kubeadm::testbed::Testbed;
     use kubeadm::testbed::fake_host::FakeHost;
-    use kubeadm::testbed::{Testbed, stored};
 
     use super::*;
 
-    const HAPROXY: &str = "/etc/kubewright/haproxy.cfg";
     const SOCKET: &str = "/etc/systemd/system/kubewright-proxy.socket";
 
     fn machine() -> FakeHost {
@@ -200,30 +195,23 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_of_an_earlier_release_becomes_ours() {
+    fn a_node_with_haproxy_is_refused_and_stays_as_it_is() {
         let mut machine = machine();
-        for (name, directory) in [
-            ("haproxy.cfg", "/etc/kubewright"),
-            ("keepalived.conf", "/etc/kubewright"),
-            ("kubewright-endpoint.service", "/etc/systemd/system"),
-            ("kubewright-endpoint-address.service", "/etc/systemd/system"),
-            ("api-servers.json", "/var/lib/kubewright"),
-        ] {
-            machine.file(&format!("{directory}/{name}"), stored(&format!("proxy/{name}")));
-        }
-        // The old proxy itself listens on the port.
-        machine.listening("0.0.0.0:7443");
+        machine.file(units::HAPROXY_CONFIG, "");
+        let request = ProxyRequest { servers: vec!["10.0.0.11".into()], ..ProxyRequest::default() };
         let testbed = Testbed::new(machine);
-        let (_, host) = testbed.run(async |context| renew(context).await.unwrap());
-        let wanted = Settings {
-            virtual_address: Some(VirtualAddress::parse("10.0.0.100", "eth0").unwrap()),
-            servers: vec![ApiServer::parse("10.0.0.11").unwrap()],
-            ..Settings::new(Listener::Everywhere(7443))
-        };
-        assert_eq!(Settings::read(&host).unwrap(), Some(wanted));
-        assert_eq!(host.list("/etc/kubewright".as_ref()).unwrap().unwrap(), ["proxy.json"]);
-        assert!(host.info("/etc/systemd/system/kubewright-endpoint.service".as_ref()).unwrap().is_none());
-        assert_eq!(address(&host).as_deref(), Some("10.0.0.100:7443"));
+        let (refusals, host) = testbed.run(async |context| {
+            [
+                start(context, &request).await.err(),
+                renew(context).await.err(),
+                refresh_if_due(context).await.err(),
+                forget_server(context, "10.0.0.11").err(),
+                status(context).await.err(),
+                stop(context).await.err(),
+            ]
+        });
+        assert!(refusals.iter().all(|it| matches!(it, Some(EndpointError::Haproxy { .. }))), "{refusals:?}");
+        assert_eq!(host.list(settings::DIRECTORY.as_ref()).unwrap().unwrap(), ["haproxy.cfg"]);
     }
 
     #[test]
@@ -319,20 +307,5 @@ mod tests {
         let (refused, host) = testbed.run(async |context| start(context, &request).await.unwrap_err());
         assert!(matches!(refused, EndpointError::PortTaken { port: 7443 }), "{refused}");
         assert_eq!(Settings::read(&host).unwrap(), None);
-    }
-
-    #[test]
-    fn haproxy_of_an_earlier_release_hears_of_servers_that_go() {
-        let mut machine = machine();
-        machine.file(HAPROXY, stored("proxy/haproxy.cfg"));
-        let testbed = Testbed::new(machine);
-        let (_, host) = testbed.run(async |context| {
-            known::note(context, &["10.0.0.12", "10.0.0.13"].map(|it| ApiServer::parse(it).unwrap()))
-                .unwrap();
-            forget_server(context, "10.0.0.13").unwrap();
-        });
-        let text = String::from_utf8(host.read(HAPROXY.as_ref()).unwrap().unwrap()).unwrap();
-        assert!(text.ends_with("\n    server 10.0.0.12:6443 10.0.0.12:6443\n"), "{text}");
-        assert!(!text.contains("10.0.0.11") && !text.contains("10.0.0.13"), "{text}");
     }
 }

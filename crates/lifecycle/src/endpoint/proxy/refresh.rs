@@ -17,7 +17,7 @@ use super::jitter::random_part;
 use super::server::{ApiServer, Server};
 use super::settings::Settings;
 use super::units::installed;
-use super::{EndpointError, former, interval, known};
+use super::{EndpointError, interval, known};
 use crate::endpoint::endpoint_host::read;
 
 /// A name that the certificate of every API server has.
@@ -119,9 +119,7 @@ fn tell_proxy(context: Context<'_>, seconds: Option<u16>) -> Result<(), Endpoint
     if servers.is_empty() {
         return Ok(());
     }
-    let Some(stored) = Settings::read(context.host)? else {
-        return Ok(former::tell(context.host, &servers)?);
-    };
+    let Some(stored) = Settings::read(context.host)? else { return Ok(()) };
     let wanted = Settings { servers, ..stored.clone() }.adapted_to(seconds.unwrap_or(stored.check_every));
     if wanted != stored {
         wanted.write(context.host)?;

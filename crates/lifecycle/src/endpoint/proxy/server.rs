@@ -46,11 +46,6 @@ impl Server {
         let (host, port) = parse_host_port(&self.0).unwrap_or_default();
         (host, port.parse().unwrap_or_default())
     }
-
-    /// The server's name in haproxy's configuration: the address without brackets.
-    pub fn name(&self) -> String {
-        self.0.replace(['[', ']'], "")
-    }
 }
 
 impl From<SocketAddr> for Server {
@@ -85,14 +80,16 @@ mod tests {
 
     #[test]
     fn a_server_is_a_host_and_a_port_and_nothing_else() {
-        let check = |text: &str, expected: Option<(&str, &str)>| {
-            let server = Server::parse(text).ok();
-            let found = server.map(|server| (server.to_string(), server.name()));
-            assert_eq!(found, expected.map(|(text, name)| (text.to_owned(), name.to_owned())), "{text}");
+        let check = |text: &str, expected: Option<&str>| {
+            assert_eq!(
+                Server::parse(text).ok().map(|server| server.to_string()).as_deref(),
+                expected,
+                "{text}"
+            );
         };
-        check("10.0.0.11", Some(("10.0.0.11:6443", "10.0.0.11:6443")));
-        check("api.example.org:443", Some(("api.example.org:443", "api.example.org:443")));
-        check("[fd00::12]:6443", Some(("[fd00::12]:6443", "fd00::12:6443")));
+        check("10.0.0.11", Some("10.0.0.11:6443"));
+        check("api.example.org:443", Some("api.example.org:443"));
+        check("[fd00::12]:6443", Some("[fd00::12]:6443"));
         check("10.0.0.11:6443 backup", None);
         check("10.0.0.11\nprogram x\n    command /bin/id\n", None);
         check("10.0.0.11:6443\nprogram x", None);

@@ -7,8 +7,8 @@ use host::service::is_active;
 use kubeadm::Context;
 
 use super::run::{State, look};
-use super::settings::{Listener, Settings};
-use super::{EndpointError, former, units};
+use super::settings::Listener;
+use super::{EndpointError, units};
 
 /// The status of an installed proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,14 +17,12 @@ pub struct ProxyStatus {
     /// Whether other machines can use the proxy.
     pub is_shared: bool,
     pub is_running: bool,
-    /// Whether the proxy is haproxy, which an earlier release installed.
-    pub is_haproxy: bool,
     /// The virtual address, and whether this node holds it.
     pub virtual_address: Option<(IpAddr, bool)>,
     /// The zone of this node.
     pub zone: Option<String>,
-    /// The interval of the checks in seconds, and whether it follows the size of the cluster. `None` for haproxy.
-    pub check_every: Option<(u16, bool)>,
+    /// The interval of the checks in seconds, and whether it follows the size of the cluster.
+    pub check_every: (u16, bool),
     pub servers: Vec<ServerStatus>,
 }
 
@@ -40,25 +38,21 @@ pub struct ServerStatus {
 pub async fn status(context: Context<'_>) -> Result<Option<ProxyStatus>, EndpointError> {
     let host = context.host;
     let Some(settings) = units::installed(host)? else { return Ok(None) };
-    let is_haproxy = Settings::read(host)?.is_none();
     let is_adaptive = settings.is_adaptive() && settings.virtual_address.is_none();
     let tls = unproven().map_err(EndpointError::NoSocket)?;
-    let known = if is_haproxy { super::known::addresses(context)? } else { settings.servers };
     let mut servers = Vec::new();
-    for server in known {
+    for server in settings.servers {
         let state = look(&server.address, &tls).await;
         servers.push(ServerStatus { address: server.address.to_string(), zone: server.zone, state });
     }
     let network = host.network()?;
-    let unit = if is_haproxy { former::HAPROXY_UNIT } else { units::SERVICE };
     Ok(Some(ProxyStatus {
         port: settings.listener.port(),
         is_shared: matches!(settings.listener, Listener::Everywhere(_)),
-        is_running: is_active(host, unit)?,
-        is_haproxy,
+        is_running: is_active(host, units::SERVICE)?,
         virtual_address: settings.virtual_address.map(|it| (it.address, it.is_here(&network))),
         zone: settings.zone,
-        check_every: (!is_haproxy).then_some((settings.check_every, is_adaptive)),
+        check_every: (settings.check_every, is_adaptive),
         servers,
     }))
 }

@@ -12,23 +12,25 @@ use kubeadm::Context;
 use kubeadm::actions::unit::timer::{Timer, end as end_timer};
 use kubeadm::actions::unit::{DIRECTORY as UNITS, Unit, install_program};
 
-use super::former;
+use super::EndpointError;
 use super::settings::{DIRECTORY, Listener, SETTINGS, Settings};
 
 const SOCKET: &str = "kubewright-proxy.socket";
 pub(super) const SERVICE: &str = "kubewright-proxy.service";
 const REFRESH: &str = "kubewright-endpoint-refresh";
+pub(super) const HAPROXY_CONFIG: &str = "/etc/kubewright/haproxy.cfg";
 
 /// The interval at which the timer asks whether the list of API servers is due. It never changes, so a cluster that grows
 /// does not make all its nodes reload systemd.
 const REFRESH_EVERY: Duration = Duration::from_secs(15);
 
-/// The settings of the installed proxy, whichever release installed it.
-pub(super) fn installed(host: &dyn Observe) -> Result<Option<Settings>, HostError> {
-    match Settings::read(host)? {
-        None => former::settings(host),
-        found => Ok(found),
+/// The settings of the installed proxy. Refuses a node on which Kubewright 0.2.0 has set up haproxy: nothing here can
+/// update or replace that, and the node may reach its cluster through it.
+pub(super) fn installed(host: &dyn Observe) -> Result<Option<Settings>, EndpointError> {
+    if host.info(Path::new(HAPROXY_CONFIG))?.is_some() {
+        return Err(EndpointError::Haproxy { path: HAPROXY_CONFIG });
     }
+    Ok(Settings::read(host)?)
 }
 
 /// Writes all files and starts the proxy. A running proxy is restarted, because it may be from an earlier release.
@@ -52,8 +54,6 @@ pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostEr
         host.remove_if_empty(Path::new(DIRECTORY))?;
     }
     started?;
-    // Remove the proxy of an earlier release only now. It has accepted connections until this point.
-    former::remove(host)?;
     begin_refresh(host)
 }
 
@@ -101,8 +101,6 @@ fn socket(listener: Listener) -> Unit {
         .section("Socket")
         .set("ListenStream", address)
         .set("BindIPv6Only", "both")
-        // haproxy sets this too, so both can listen during the takeover and there is no gap.
-        .set("ReusePort", "yes")
         .set("TriggerLimitIntervalSec", 0)
 }
 
@@ -134,7 +132,7 @@ fn service(program: &Path) -> Unit {
 
 /// Removes all units and settings, and returns whether a proxy was installed.
 pub(super) fn remove(host: &dyn Host) -> Result<bool, HostError> {
-    let is_there = remove_own(host)? | former::remove(host)?;
+    let is_there = remove_own(host)?;
     end_timer(host, REFRESH)?;
     host.remove_if_empty(Path::new(DIRECTORY))?;
     Ok(is_there)
@@ -155,6 +153,6 @@ fn remove_own(host: &dyn Host) -> Result<bool, HostError> {
     Ok(is_there)
 }
 
-pub(super) fn unit_file(name: &str) -> PathBuf {
+fn unit_file(name: &str) -> PathBuf {
     Path::new(UNITS).join(name)
 }

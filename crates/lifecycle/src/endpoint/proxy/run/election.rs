@@ -1,6 +1,5 @@
 //! Elects the node that holds the virtual address, with VRRP: version 2 for IPv4 and version 3 for IPv6, as
-//! keepalived does. Nodes can therefore migrate from keepalived one at a time, and the election does not need
-//! the cluster.
+//! keepalived does. The election does not need the cluster.
 
 use std::io;
 use std::io::IoSliceMut;
@@ -354,7 +353,7 @@ mod tests {
         text.parse().unwrap()
     }
 
-    /// Compares with what keepalived 2.2.7 sent with the settings of earlier releases.
+    /// Compares with what keepalived 2.2.7 has sent.
     #[test]
     fn keepalived_says_the_same() {
         let check = |address: &str, sender: &str, head: [u8; 8]| {

@@ -49,7 +49,7 @@ fn a_service_is_due_unless_its_restart_does_harm_or_nothing() {
         ("containerd.service", "containerd-shim", "", Essential),
         ("etcd.service", "sh", "", Essential),
         ("snap.store.daemon.service", "etcd", "", Essential),
-        ("kubewright-endpoint.service", "haproxy", "", Essential),
+        ("kubewright-proxy.service", "kubewright", "", Essential),
         ("dbus.service", "dbus-daemon", "", Disruptive),
         ("getty@tty1.service", "agetty", "", Disruptive),
         ("systemd-networkd.service", "systemd-network", "", Disruptive),
