@@ -35,9 +35,8 @@ use super::{
 const STATIC_POD_STOP_TIMEOUT: Duration = Duration::from_secs(120);
 /// Timeout for the static Pods to become healthy after a boot or a killed run.
 const STATIC_POD_RETURN_TIMEOUT: Duration = Duration::from_secs(60);
-/// The command of the boot service. It uses `--force`, because an earlier release that lacks `--yes` may be
-/// installed again.
-const PIVOT: [&str; 4] = ["alpha", "selfhosting", "pivot", "--force"];
+/// The command of the boot service.
+const PIVOT: [&str; 4] = ["alpha", "selfhosting", "pivot", "--yes"];
 const IN_SECRETS: &str = "--store-certs-in-secrets";
 /// The wildcard bind addresses.
 const WILDCARDS: [&str; 2] = ["0.0.0.0", "::"];

@@ -4,8 +4,9 @@ use super::{CalledAs, Parsed, parse_as};
 use crate::cli::names;
 
 /// The command lines that releases have written into services, timers and DaemonSets.
-const OF_UNITS: [&str; 16] = [
+const OF_UNITS: [&str; 17] = [
     "alpha selfhosting pivot --force --store-certs-in-secrets --cert-dir /srv/pki",
+    "alpha selfhosting pivot --yes",
     "alpha selfhosting recover",
     "alpha selfhosting unpivot",
     "certs kubelet-serving approve",

@@ -57,13 +57,7 @@ fn a_former_name_sets_the_present_flag() {
             check(&[command, &[flag]].concat(), names::YES);
         }
     }
-    for command in [&["node", "drain", "a"][..], &["node", "cgroup-driver", "migrate", "systemd"]] {
-        for flag in ["--delete-unmanaged", "--force"] {
-            check(&[command, &[flag]].concat(), names::DELETE_UNMANAGED);
-        }
-    }
-    for (command, shows_force) in [("node drain", false), ("alpha selfhosting pivot", false), ("reset", true)]
-    {
+    for (command, shows_force) in [("alpha selfhosting pivot", false), ("reset", true)] {
         let text = help::render_help(&place_of(CalledAs::Kubewright, &format!("kubewright {command}")));
         assert_eq!(text.contains("--force"), shows_force, "{text}");
     }

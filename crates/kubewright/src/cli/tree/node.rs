@@ -266,13 +266,9 @@ pub(super) const DRAIN: &[Flag] = &[
         "delete-emptydir-data",
         "Also evict Pods with emptyDir volumes; the data in these volumes is deleted.",
     ),
-    Flag::switch(DELETE_UNMANAGED, "Also evict Pods without a controller; they are not recreated."),
-    // The earlier name, as in `kubectl drain`.
-    Flag::switch("force", "").standing_for(DELETE_UNMANAGED),
+    Flag::switch("delete-unmanaged", "Also evict Pods without a controller; they are not recreated."),
     Flag::duration("timeout", GoDuration::from_secs(600), "Timeout for draining the node."),
 ];
-
-const DELETE_UNMANAGED: &str = "delete-unmanaged";
 
 const CGROUP_DRIVER: Command = Command::group(
     "cgroup-driver",

@@ -17,7 +17,7 @@ This is an experiment. A self-hosted cluster cannot be upgraded: go back with 'u
         )
         .offered(OURS);
 
-/// The earlier name of --yes.
+/// kubeadm's name for --yes. The boot services of pivoted nodes may have it.
 const FORCE: Flag = Flag::switch("force", "").shorthand('f').standing_for(YES.name);
 const TIMEOUT: Flag = Flag::duration(
     "timeout",
