@@ -165,10 +165,6 @@ impl Runtime {
     ) -> Result<T, Error> {
         limited((call, self.limits.call), client, method, message).await
     }
-
-    pub fn limits(&self) -> Limits {
-        self.limits
-    }
 }
 
 impl Status {

@@ -108,19 +108,6 @@ impl fmt::Display for KeyType {
     }
 }
 
-impl KeyType {
-    /// The family, by the name that kubeadm prints.
-    pub fn family(&self) -> &str {
-        match self {
-            Self::Rsa { .. } => "RSA",
-            Self::Ecdsa(_) => "ECDSA",
-            Self::Ed25519 => "Ed25519",
-            Self::MlDsa(_) => "ML-DSA",
-            Self::Other { oid } => oid,
-        }
-    }
-}
-
 /// A public key of any kind.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct PublicKey {

@@ -1,13 +1,12 @@
 //! The kubelet's files: the environment file, the instance configuration and the main configuration.
 //!
-//! Corresponds to upstream `cmd/kubeadm/app/phases/kubelet` and to `Mutate` of its component configuration.
+//! Corresponds to upstream `cmd/kubeadm/app/phases/kubelet`.
 
 use serde_json::Value;
 use thiserror::Error;
 
 use super::arguments::{self, DefaultArguments};
 use super::patches::{ApplyError, PatchTarget, Patched, Patches};
-use crate::api::defaults::SYSTEMD_RESOLVED;
 use crate::api::feature_gates::NODE_LOCAL_CRI_SOCKET;
 use crate::api::go_text::quote;
 use crate::api::internal::{ClusterConfiguration, NodeRegistration, Taint};
@@ -24,23 +23,6 @@ pub enum TaintedBy {
     Kubelet,
     /// The phase `mark-control-plane`.
     MarkControlPlane,
-}
-
-/// Whether the host uses systemd-resolved. If so, `/etc/resolv.conf` would point Pods to their own loopback address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ResolvedService {
-    Active,
-    Inactive,
-}
-
-/// The host uses systemd-resolved, but `resolvConf` names another file.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error(
-    "The recommended value for \"resolvConf\" in \"KubeletConfiguration\" is: {SYSTEMD_RESOLVED}; the provided value \
-     is: {provided}"
-)]
-pub struct ResolverWarning {
-    pub provided: String,
 }
 
 /// A failure to build the kubelet configuration.
@@ -112,26 +94,6 @@ pub fn render_instance_config_for(cri_socket: &str) -> String {
 fn has_instance_config(cluster: &ClusterConfiguration) -> bool {
     cluster.release.feature_gate(NODE_LOCAL_CRI_SOCKET).is_none()
         || cluster.has_feature(NODE_LOCAL_CRI_SOCKET)
-}
-
-/// Points `resolvConf` to the upstream resolvers of systemd-resolved, unless it is already set.
-pub fn resolve_around_systemd(
-    document: &Value,
-    resolved: ResolvedService,
-) -> (Value, Option<ResolverWarning>) {
-    let mut document = document.clone();
-    let Some(fields) = document.as_object_mut().filter(|_| resolved == ResolvedService::Active) else {
-        return (document, None);
-    };
-    match fields.get("resolvConf").and_then(Value::as_str) {
-        None => _ = fields.insert("resolvConf".to_owned(), SYSTEMD_RESOLVED.into()),
-        Some(SYSTEMD_RESOLVED) => {}
-        Some(provided) => {
-            let warning = ResolverWarning { provided: provided.to_owned() };
-            return (document, Some(warning));
-        }
-    }
-    (document, None)
 }
 
 /// Applies the patches, and then the instance configuration, which takes precedence.
@@ -208,25 +170,6 @@ mod tests {
         let arg = Arg { name: "hostname-override".into(), value: "argument".into(), merge_method: None };
         registration.kubelet_extra_args.push(arg);
         assert_eq!(node_name(&registration, "host"), "argument");
-    }
-
-    #[test]
-    fn resolvers_are_looked_for_behind_systemd_resolved() {
-        let check = |document: Value, resolved, expected: Value, warned: bool| {
-            let (changed, warning) = resolve_around_systemd(&document, resolved);
-            assert_eq!((changed, warning.is_some()), (expected, warned));
-        };
-        let (active, inactive) = (ResolvedService::Active, ResolvedService::Inactive);
-        check(json!({}), inactive, json!({}), false);
-        check(json!({}), active, json!({ "resolvConf": "/run/systemd/resolve/resolv.conf" }), false);
-        check(json!({ "resolvConf": "/mine" }), active, json!({ "resolvConf": "/mine" }), true);
-        check(json!({ "resolvConf": "/mine" }), inactive, json!({ "resolvConf": "/mine" }), false);
-        let warning = ResolverWarning { provided: "/mine".into() }.to_string();
-        assert_eq!(
-            warning,
-            "The recommended value for \"resolvConf\" in \"KubeletConfiguration\" is: \
-             /run/systemd/resolve/resolv.conf; the provided value is: /mine"
-        );
     }
 
     #[test]

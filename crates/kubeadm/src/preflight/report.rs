@@ -62,11 +62,6 @@ impl PreflightError {
         (!findings.is_empty()).then_some(Self { findings })
     }
 
-    /// An error that consists of one finding.
-    pub fn single(finding: Finding) -> Self {
-        Self { findings: vec![finding] }
-    }
-
     /// The errors that the user has to fix.
     pub fn findings(&self) -> &[Finding] {
         &self.findings

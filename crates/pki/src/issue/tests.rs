@@ -131,7 +131,7 @@ fn requests_are_those_of_the_reference() {
         assert_eq!(request.info_der(), expected.info_der());
         assert_eq!(request.check_signature(), Ok(()));
         assert_eq!(expected.check_signature(), Ok(()));
-        if request.public_key().key_type().family() == "RSA" {
+        if matches!(request.public_key().key_type(), crate::KeyType::Rsa { .. }) {
             assert_eq!(request.to_pem(), expected.to_pem());
         }
     };

@@ -17,8 +17,6 @@ use crate::artifacts::upload::sign_unless_user_supplied;
 
 /// The name of the kube-proxy ConfigMap, DaemonSet and ServiceAccount.
 pub const KUBE_PROXY: &str = "kube-proxy";
-/// The key of the kube-proxy configuration in the ConfigMap.
-pub const CONFIG_KEY: &str = "config.conf";
 
 const CONFIG_MAP: &str = include_str!("kube_proxy/config_map.yaml");
 const DAEMON_SET: &str = include_str!("kube_proxy/daemon_set.yaml");

@@ -143,7 +143,8 @@ fn is_empty(shape: &Shape, value: &Value) -> bool {
     }
 }
 
-fn kind_of(value: &Value) -> &'static str {
+/// The name of a JSON value's kind, as Go's errors have it.
+pub(crate) fn kind_of(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "bool",

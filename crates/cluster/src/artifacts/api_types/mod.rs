@@ -15,6 +15,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
+pub(crate) use complete::kind_of;
 pub use complete::{DecodeError, complete};
 pub use fault::{DecodeFault, first_fault};
 

@@ -7,6 +7,8 @@
 use serde_json::{Map, Value};
 use thiserror::Error;
 
+use crate::artifacts::api_types::kind_of;
+
 /// A JSON patch that does not apply.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum JsonPatchError {
@@ -300,15 +302,4 @@ fn missing(operation: &'static str, what: &'static str, path: &str) -> JsonPatch
 
 fn place(operation: &'static str, member: &'static str, path: &str, reason: PlaceError) -> JsonPatchError {
     JsonPatchError::Place { operation, member, path: path.to_owned(), reason }
-}
-
-fn kind_of(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "null",
-        Value::Bool(_) => "bool",
-        Value::Number(_) => "number",
-        Value::String(_) => "string",
-        Value::Array(_) => "array",
-        Value::Object(_) => "object",
-    }
 }

@@ -337,7 +337,7 @@ fn one_finding_explains_itself_and_several_are_shown_one_by_one() {
         cause: None,
         remedy: Some("swapoff -a".into()),
     };
-    let one = Diagnostic::of(&PreflightError::single(finding("Swap")));
+    let one = Diagnostic::of(&PreflightError::of(vec![finding("Swap")]).unwrap());
     assert_eq!((one.code.0, one.help.as_deref()), ("preflight.swap", Some("swapoff -a")));
     assert_eq!((one.place.as_deref(), one.exit_status), (Some("preflight / Swap"), 2));
     let two = PreflightError::of(vec![finding("Swap"), finding("Mem")]).unwrap();
