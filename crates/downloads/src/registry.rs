@@ -1,4 +1,7 @@
 //! A read-only client for image registries, following the OCI distribution specification.
+//!
+//! `oci-client` cannot replace it. That library takes no certificate verifier, follows redirects to plain HTTP, and reads
+//! manifests of any size. It also hides `Retry-After`, and the URL after redirects, which [`Repository::document`] needs.
 
 use std::path::Path;
 

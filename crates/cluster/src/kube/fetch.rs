@@ -1,4 +1,7 @@
 //! An HTTPS client for release labels, discovery files and downloads. It follows redirects.
+//!
+//! It connects with the same code as the client of the API server, so `reqwest` would save little. That library also
+//! bypasses a proxy whose URL it cannot use, and after a redirect its errors name the first server, not the one that failed.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
