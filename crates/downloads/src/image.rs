@@ -77,6 +77,15 @@ pub fn full_reference(image: &str) -> String {
     )
 }
 
+/// Splits a full reference into its registry, its path, and its tag or digest.
+pub(crate) fn split_reference(reference: &str) -> Result<(&str, &str, &str), DownloadError> {
+    let bad = |reason: &str| DownloadError::Form { url: reference.to_owned(), reason: reason.into() };
+    let (name, tag) = reference.rsplit_once(':').ok_or_else(|| bad("it has no tag"))?;
+    let (name, tag) = reference.split_once('@').unwrap_or((name, tag));
+    let (host, path) = name.split_once('/').ok_or_else(|| bad("it names no registry"))?;
+    Ok((host, path, tag))
+}
+
 /// Looks up an image for an architecture, and verifies its manifest. Without `trust`, no signature is checked. `pins` give the
 /// expected digests of tags.
 pub async fn find_image<'a>(
@@ -88,9 +97,8 @@ pub async fn find_image<'a>(
     architecture: &str,
 ) -> Result<FoundImage<'a>, DownloadError> {
     let bad = |reason: &str| DownloadError::Form { url: reference.to_owned(), reason: reason.into() };
-    let (name, tag) = reference.rsplit_once(':').ok_or_else(|| bad("it has no tag"))?;
-    let (name, tag) = reference.split_once('@').unwrap_or((name, tag));
-    let (host, path) = name.split_once('/').ok_or_else(|| bad("it names no registry"))?;
+    let (host, path, tag) = split_reference(reference)?;
+    let name = format!("{host}/{path}");
     let is_fit = |part: &str| {
         !part.starts_with('.') && part.chars().all(|c| c.is_ascii_alphanumeric() || "._-:".contains(c))
     };
@@ -102,7 +110,7 @@ pub async fn find_image<'a>(
     let mut repository = Repository::new(source, host, path);
     let published = repository.manifest(tag).await?.content;
     let proof = match trust {
-        Some(trust) => Some(prove(&mut repository, trust, name, &published).await?),
+        Some(trust) => Some(prove(&mut repository, trust, &name, &published).await?),
         None => None,
     };
     // Signatures do not cover tags. Believe the project's own registry about a tag, but not a mirror.
@@ -330,5 +338,11 @@ mod tests {
             ("quay.io/a/b:v1@sha256:00", "quay.io/a/b@sha256:00"),
         ];
         cases.into_iter().for_each(|(image, expected)| assert_eq!(full_reference(image), expected));
+    }
+
+    #[test]
+    fn a_colon_may_begin_a_port_a_tag_or_a_digest() {
+        assert_eq!(split_reference("localhost:5000/a:1").unwrap(), ("localhost:5000", "a", "1"));
+        assert_eq!(split_reference("docker.io/a/b@sha256:0").unwrap(), ("docker.io", "a/b", "sha256:0"));
     }
 }

@@ -109,6 +109,7 @@ mod tests {
             );
         };
         check(&[], FILE, "https://registry.k8s.io/v2");
+        assert_eq!(Mirrors::default().registry(DOCKER_HUB), "https://registry-1.docker.io/v2");
         check(
             &["https://mirror.example/all/"],
             "https://mirror.example/all/dl.k8s.io/release/stable.txt",
