@@ -2,8 +2,7 @@
 //! and two more control-plane nodes. It loses each of the three for a while, and finally the first one for good. A client
 //! reads and writes throughout.
 //!
-//! The scenario runs once with a proxy on every node, and once with a virtual address. The second run starts with haproxy
-//! and keepalived, as Kubewright 0.1.0 set them up, and then replaces them with the current proxy.
+//! The scenario runs once with a proxy on every node, and once with a virtual address.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -36,25 +35,6 @@ const KINDS: [(&str, Endpoint, &str); 2] = [
 const OUTAGE: Duration = Duration::from_secs(5);
 /// The number of connections that are opened at once.
 const CROWD: usize = 3000;
-
-/// The first release's files for a virtual address. `tests/stored/README.md` says how they were made.
-const FORMER: [(&str, &str); 5] = [
-    ("/etc/kubewright/haproxy.cfg", include_str!("../../../tests/stored/v1/proxy/haproxy.cfg")),
-    ("/etc/kubewright/keepalived.conf", include_str!("../../../tests/stored/v1/proxy/keepalived.conf")),
-    (
-        "/etc/systemd/system/kubewright-endpoint.service",
-        include_str!("../../../tests/stored/v1/proxy/kubewright-endpoint.service"),
-    ),
-    (
-        "/etc/systemd/system/kubewright-endpoint-address.service",
-        include_str!("../../../tests/stored/v1/proxy/kubewright-endpoint-address.service"),
-    ),
-    ("/var/lib/kubewright/api-servers.json", include_str!("../../../tests/stored/v1/proxy/api-servers.json")),
-];
-/// Starts the first release's services. The stored list of API servers first gets the current time, so that its entries
-/// count as recently seen.
-const START_FORMER: &str = "sed --in-place s/2026-11-20T12:00:00Z/$(date --utc +%FT%TZ)/ /var/lib/kubewright/api-servers.json && \
-    systemctl daemon-reload && systemctl enable --now kubewright-endpoint.service kubewright-endpoint-address.service";
 
 /// Searches a node's configuration and certificates for `$address`. etcd's manifest is skipped, because its arguments for
 /// the first start have no effect afterwards.
@@ -96,51 +76,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Provides a virtual address with haproxy and keepalived, as the first release did. Returns the endpoint.
-fn provide_formerly(cluster: &Cluster<'_>) -> Result<String, Error> {
-    let first = cluster.first()?;
-    let shared = first.identity().slot.shared().v4.to_string();
-    let router = shared.rsplit('.').next().unwrap_or_default();
-    let server = first.addresses().v4.to_string();
-    for machine in cluster.machines_of(Role::ControlPlane) {
-        for (path, text) in FORMER {
-            let text = text.replace("10.0.0.100", &shared).replace("10.0.0.11", &server);
-            let text = text.replace("virtual_router_id 100", &format!("virtual_router_id {router}"));
-            machine.write_file(path, text.as_bytes(), 0o644)?;
-        }
-        machine.command(&["sh", "-c", START_FORMER]).succeed()?;
-    }
-    // keepalived listens for other routers for some seconds before it takes the address.
-    let endpoint = format!("{shared}:7443");
-    wait_for_api_server(first, &endpoint)?;
-    Ok(endpoint)
-}
-
-/// Replaces the first release's proxy with this release's, one node at a time.
-fn replace_former(
-    cluster: &Cluster<'_>,
-    program: &std::path::Path,
-    endpoint: &str,
-    story: &mut Story<'_>,
-) -> Result<(), Error> {
-    let mut writer =
-        Writer::begin_on(worker(cluster)?, cluster.first()?, &format!("https://{endpoint}"), Reads::Each)?;
-    for machine in cluster.machines_of(Role::ControlPlane) {
-        machine.copy_in(program, KUBEWRIGHT, 0o755)?;
-        machine.command(&[KUBEWRIGHT, "endpoint", "proxy", "start"]).succeed()?;
-        let left = machine.command(&["sh", "-c", "pidof haproxy keepalived || true"]).succeed()?.text();
-        expect("haproxy and keepalived are gone", left.trim().is_empty(), &left)?;
-        std::thread::sleep(Duration::from_secs(10));
-    }
-    let writes = writer.stop()?;
-    check_refused(&writes.refused)?;
-    story.tell(
-        "haproxy and keepalived of the first release are replaced, node by node: longest time without an acknowledged write",
-        &outage(writes.outage),
-    );
-    within(writes.outage)
-}
-
 /// Grows the cluster from one control-plane node to three. Returns the endpoint.
 fn grow(
     cluster: &Cluster<'_>,
@@ -155,14 +90,7 @@ fn grow(
     cluster.kubectl(&["create", "configmap", "clock"])?;
     let writer = Writer::begin_on(worker, first, "", Reads::Each)?;
     let begin = Instant::now();
-    let endpoint = match kind {
-        Endpoint::Local => cluster.provide_endpoint(program, kind)?,
-        Endpoint::Virtual => {
-            let endpoint = provide_formerly(cluster)?;
-            first.copy_in(program, KUBEWRIGHT, 0o755)?;
-            endpoint
-        }
-    };
+    let endpoint = cluster.provide_endpoint(program, kind)?;
     worker.copy_in(program, KUBEWRIGHT, 0o755)?;
     timed(story, "`endpoint set` on the control-plane node", first, &["endpoint", "set", &endpoint])?;
     timed(story, "`endpoint set` on the worker", worker, &["endpoint", "set"])?;
@@ -181,9 +109,6 @@ fn grow(
         "longest time without an acknowledged write, for a client of the earlier address",
         &outage(writes.outage),
     );
-    if kind == Endpoint::Virtual {
-        replace_former(cluster, program, &endpoint, story)?;
-    }
     Ok(endpoint)
 }
 

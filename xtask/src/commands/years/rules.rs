@@ -57,8 +57,6 @@ pub struct Operation {
     pub milestone: bool,
     /// Whether it is the last step of a life, and no other.
     pub ending: bool,
-    /// Whether it runs the released program, which has to be compiled first.
-    pub former_program: bool,
     /// A script that runs first, while all machines are still there.
     pub before: String,
     /// The machines that are destroyed before the script, as far as the cluster has them. Empty ones take their places.
@@ -95,13 +93,11 @@ impl Rules {
         read_toml(&in_tree("tests/years/rules.toml"))
     }
 
-    /// Leaves out some operations, and lets the clusters need the released program only if one of the others runs it.
+    /// Leaves out some operations.
     pub fn without<'a>(mut self, operations: impl Iterator<Item = &'a str>) -> Result<Self, Error> {
         for name in operations {
             self.operations.remove(name).ok_or_else(|| Error::UnexpectedWord { word: name.to_owned() })?;
         }
-        let is_needed = self.operations.values().any(|row| row.former_program);
-        self.clusters.values_mut().for_each(|shape| shape.needs.former_program = is_needed);
         Ok(self)
     }
 
