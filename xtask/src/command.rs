@@ -95,6 +95,7 @@ impl Command {
     }
 
     /// Whether the command has these flags, and takes words if there are any.
+    #[cfg(test)]
     pub fn accepts(&self, line: &str) -> bool {
         let line: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
         matches!(self.action, Action::Parsed(flags, _) if self.parse(&line, flags).is_ok())
@@ -141,7 +142,7 @@ fn join(first: &str, second: &str) -> String {
 
 /// A line for each command.
 pub fn list(commands: &[Command]) -> String {
-    commands.iter().map(|command| format!("  {:18} {}\n", command.name, command.about)).collect()
+    commands.iter().map(|command| format!("  {:22} {}\n", command.name, command.about)).collect()
 }
 
 /// Runs the command that a line begins with; `help NAME` is `NAME --help`. Without a name, prints the overview.

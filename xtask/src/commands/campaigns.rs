@@ -26,9 +26,14 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("15 min with `--every 30`")
         .example("--every 30"),
     Command::campaign("scenarios", scenarios::FLAGS, scenarios::run)
-        .about("features after and in the middle of each other, on clusters that kubeadm made and people edited")
+        .about("the files of tests/scenarios: features keep their promises on clusters that kubeadm made and people edited")
         .takes("[SCENARIO | AREA]...")
         .example("quorum --keep"),
+    Command::campaign("release-check", release_check::FLAGS, release_check::run)
+        .about("the tests that a release must pass; a stopped run resumes")
+        .time("at most 150 min")
+        .takes("[in-use | in-use-three | in-use-file | cloud-images | guide-backup | takeover | downloads | installation]...")
+        .example("--program target/packages/stage/kubewright"),
     Command::campaign("years", years::FLAGS, years::run)
         .about("clusters live through random operations, edits and faults, and a model checks them after each step")
         .time("at most 40 min for each cluster")
@@ -45,6 +50,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("30 min"),
     Command::campaign("proxy-zones", proxy_zones::FLAGS, proxy_zones::run)
         .about("the proxy prefers its zone and leaves a failed API server; what the checks of 1000 proxies cost")
+        .results("Zones of the proxy")
         .time("4 min"),
     Command::campaign("rotate-ca", rotate_ca::FLAGS, rotate_ca::run)
         .about("all CAs and the service account key are replaced while clients ask; rotations are aborted, and killed at every change")
@@ -168,7 +174,7 @@ pub fn run(_: &Command, line: &[String]) -> Outcome {
 }
 
 fn find(name: &str) -> Result<&'static Command, Error> {
-    let found = CAMPAIGNS.iter().chain([&all::COMMAND]).find(|campaign| campaign.name == name);
+    let found = CAMPAIGNS.iter().find(|campaign| campaign.name == name);
     found.ok_or_else(|| Error::UnknownCampaign { name: name.to_owned() })
 }
 
@@ -182,7 +188,7 @@ fn overview() -> String {
     format!(
         "Campaigns take longer than tests: they measure, or show behaviour under faults. They need root on Debian 12, and most create\n\
          clusters on this machine. Each shows:\n\n{}\n\
-         `cargo xtask campaign NAME --help` shows flags and an example. `cargo xtask campaign all` runs all that are due.\n",
+         `cargo xtask campaign NAME --help` shows flags and an example.\n",
         list(CAMPAIGNS)
     )
 }

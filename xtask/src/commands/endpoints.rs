@@ -72,8 +72,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
          more control-plane nodes, and then each of them loses power. All the while a client on the worker writes and reads back some ten times a \
          second. No acknowledged write was lost, no read returned an older value, and every failed request could be repeated.\n{tables}"
     );
-    publish(&arguments, "endpoints", "From one control-plane node to three, and power loss of each", &body)?;
-    Ok(ExitCode::SUCCESS)
+    publish(&arguments, "endpoints", &body, true)
 }
 
 /// Grows the cluster from one control-plane node to three. Returns the endpoint.

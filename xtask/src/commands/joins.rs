@@ -1,7 +1,6 @@
 //! `cargo xtask campaign joins`: four control-plane nodes join at the same time, in many rounds. One `join` is killed while
 //! its etcd member is still a learner.
 
-use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -13,32 +12,19 @@ use dev::machine::Machine;
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::prepared_machines;
+use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] =
-    &[VERSION, Flag { name: "--rounds", value: Some("N"), help: "how often (default: 20)" }, WRITE, BUILD];
+    &[VERSION, Flag { name: "--rounds", value: Some("N"), help: "how often (default: 20)" }, BUILD];
 
 const CLUSTER: &str = "joins";
 const CONTROL_PLANES: u8 = 5;
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The result of a round.
-struct Round {
-    /// The node whose `join` was killed.
-    victim: String,
-    /// The time until the other nodes had joined.
-    others: Duration,
-    /// Whether the killed node's learner had been removed by then. If that node was the last in turn, no later `join` removed it.
-    removed: bool,
-    /// The time that the repeated `join` took.
-    again: Duration,
-}
-
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
-    let version = &set.version;
     let program = build::chosen(&arguments)?;
     let spec = ClusterSpec {
         control_planes: CONTROL_PLANES,
@@ -47,26 +33,14 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     };
     let cluster = prepared_machines(&lab, &set, &spec)?;
     cluster.init()?;
-    let mut body = format!(
-        "A cluster of {version} has one control-plane node, and four more join at the same moment. The `join` of one of them is killed with \
-         SIGKILL while its etcd member is a learner. The others finish without help. Then the same command is run again on the killed node, and \
-         succeeds: etcd has five voting members and no learner. All four nodes leave, and the next round begins.\n\n| round | killed | all others \
-         had joined after | learner of the killed node by then | the same command again |\n|---|---|---|---|---|\n"
-    );
     for number in 1..=arguments.count("--rounds", 20_usize)? {
-        let Round { victim, others, removed, again } = play(&cluster, number)?;
-        let (others, again) = (others.as_secs_f64(), again.as_secs_f64());
-        let removed = if removed { "removed" } else { "still there" };
-        progress.tell(&format!(
-            "{number}: {victim} killed, the others after {others:.1} s, {removed}; again {again:.1} s"
-        ));
-        let _ = writeln!(body, "| {number} | {victim} | {others:.1} s | {removed} | {again:.1} s |");
+        play(&cluster, number, &progress)?;
     }
-    publish(&arguments, "joins", "Four control-plane nodes join at once", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 
-fn play(cluster: &Cluster<'_>, number: usize) -> Result<Round, Error> {
+/// The others finish without help, and the same command then succeeds on the killed node. All four leave again.
+fn play(cluster: &Cluster<'_>, number: usize, progress: &Progress) -> Result<(), Error> {
     let ticket = cluster.join_ticket(true)?;
     let joining = cluster.machines().get(1..).unwrap_or_default();
     let victim = joining.get(number % joining.len().max(1)).unwrap_or(cluster.first()?);
@@ -85,23 +59,19 @@ fn play(cluster: &Cluster<'_>, number: usize) -> Result<Round, Error> {
             .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
         ended.collect::<Result<Vec<_>, Error>>()
     })?;
-    let others = begin.elapsed();
+    progress.tell(&format!("{number}: {victim} was killed; the others joined in {:.1?}", begin.elapsed()));
     let members = cluster.etcd_members()?;
-    let removed = !members.iter().any(|member| member.learner);
     let voters = members.iter().filter(|member| member.votes()).count();
     expect("all others vote", voters == usize::from(CONTROL_PLANES) - 1, &format!("{members:?}"))?;
-    let begin = Instant::now();
     cluster.join(victim, &ticket)?;
-    let again = begin.elapsed();
     let members = cluster.etcd_members()?;
     let all_vote = members.iter().all(EtcdMember::votes) && members.len() == usize::from(CONTROL_PLANES);
     expect("five members vote", all_vote, &format!("{members:?}"))?;
     cluster.wait_for_nodes(STEP_TIMEOUT)?;
-    let victim = victim.name().to_owned();
     for machine in joining {
         cluster.reset(machine)?;
     }
-    Ok(Round { victim, others, removed, again })
+    Ok(())
 }
 
 /// Starts `join`, and kills it when the etcd manifest appears, which is right after the member was added.

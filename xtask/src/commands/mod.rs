@@ -3,7 +3,6 @@
 //! `table.rs` lists the commands, and `campaigns.rs` the campaigns.
 
 mod add_ons;
-pub mod all;
 mod bench;
 pub mod build;
 pub mod campaigns;
@@ -33,6 +32,7 @@ mod power_cuts;
 mod proxied;
 mod proxy_zones;
 mod release;
+mod release_check;
 mod rotate_ca;
 mod runtimes;
 pub mod scenarios;

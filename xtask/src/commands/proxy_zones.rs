@@ -12,8 +12,7 @@ use serde_json::{Value, json};
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build, proxied};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::records::MISSED;
-use crate::documents::results::{WRITE, publish};
+use crate::documents::results::{MISSED, WRITE, publish};
 use crate::error::Error;
 use crate::fixture::{eventually, prepared_machines};
 use crate::story::Story;
@@ -80,8 +79,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         set.version,
         story.rows()
     );
-    publish(&arguments, "proxy-zones", "Zones of the proxy, and the cost of its checks", &body)?;
-    Ok(ExitCode::SUCCESS)
+    publish(&arguments, "proxy-zones", &body, true)
 }
 
 impl Zones<'_> {

@@ -1,7 +1,6 @@
 //! The commands that `cargo xtask help` lists.
 
-use super::campaigns::{self, CAMPAIGNS};
-use super::{components, docs, network_manifest, packages, release, test, through, upstream};
+use super::{campaigns, components, docs, network_manifest, packages, release, test, through, upstream};
 use crate::command::{Command, Outcome, dispatch, list};
 use crate::error::Error;
 
@@ -68,11 +67,8 @@ pub fn run(line: &[String]) -> Outcome {
     dispatch(line, overview, find)
 }
 
-/// Finds a command. Earlier names of campaigns still work: `joins` is `campaign joins`, and `kill-campaign` is `campaign kill`.
 fn find(name: &str) -> Result<&'static Command, Error> {
-    let campaign = name.strip_suffix("-campaign").unwrap_or(name);
     let found = COMMANDS.iter().find(|command| command.name == name);
-    let found = found.or_else(|| CAMPAIGNS.iter().find(|command| command.name == campaign));
     found.ok_or_else(|| Error::UnknownCommand { name: name.to_owned() })
 }
 
@@ -95,11 +91,9 @@ mod tests {
     }
 
     #[test]
-    fn earlier_names_of_campaigns_work() {
+    fn campaigns_and_commands_have_their_own_names() {
         check("campaign joins --help", true);
-        check("campaign kill --help", true);
-        check("joins --help", true);
-        check("kill-campaign --help", true);
+        check("joins --help", false);
         check("help campaign joins", true);
         check("campaign test --help", false);
         check("tests --help", false);

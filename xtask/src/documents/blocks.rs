@@ -34,6 +34,11 @@ pub fn update(page: &str, block: &Block) -> String {
     format!("{before}{}{after}", block.render())
 }
 
+/// The text of a block in a page.
+pub fn find<'a>(page: &'a str, name: &str) -> Option<&'a str> {
+    Some(page.split_once(&begin(name))?.1.split_once(&end(name))?.0)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,19 +1,16 @@
-//! Generates the reference pages, the table of campaigns and the SBOM from this repository, and writes the reports of campaigns.
+//! Generates the reference pages, the table of campaigns and the SBOM from this repository, and writes the figures of campaigns.
 
 #[cfg(test)]
 mod addresses;
 mod blocks;
 mod campaigns;
-pub mod figures;
+mod figures;
 #[cfg(test)]
 mod links;
-pub mod origin;
-pub mod records;
+mod origin;
 pub mod reference;
 pub mod results;
 mod sbom;
-mod systems;
-mod verdicts;
 #[cfg(test)]
 mod words;
 
@@ -41,7 +38,7 @@ pub fn generate() -> Result<Vec<Generated>, Error> {
     let mut pages = reference::generate()?;
     pages.push(sbom::generate()?);
     pages.push(campaigns::generate()?);
-    pages.extend(figures::generate()?);
+    pages.push(figures::generate(&read(&in_tree(results::PAGE))?)?);
     Ok(pages)
 }
 

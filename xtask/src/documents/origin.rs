@@ -12,18 +12,15 @@ pub fn describe(campaign: &str, arguments: &Arguments) -> String {
     let line =
         [&["cargo", "xtask", "campaign", campaign].map(str::to_owned)[..], &arguments.retyped(WRITE.name)]
             .concat();
-    // The results of earlier campaigns change nothing that is measured.
-    let changes = output(
-        "git",
-        &["status", "--porcelain", "--", ".", ":!tests/results", ":!tests/years/covered.toml", ":!*.md"],
-    );
+    // The figures of earlier campaigns change nothing that is measured.
+    let changes = output("git", &["status", "--porcelain", "--", ".", ":!*.md"]);
     let commit =
         output("git", &["log", "-1", "--format=%h"]) + if changes.is_empty() { "" } else { "-dirty" };
     format!("`{}`, {}, commit {commit}, {}.", line.join(" "), output("date", &["--utc", "+%F"]), machine())
 }
 
 /// Describes the processors, memory and kernel of this machine, without host names or paths.
-pub fn machine() -> String {
+fn machine() -> String {
     let count = std::thread::available_parallelism().map_or(0, usize::from);
     let (processor, memory) = (processor(&read("/proc/cpuinfo")), memory(&read("/proc/meminfo")));
     format!(

@@ -1,57 +1,49 @@
-//! Prints the report of a campaign, and writes it to the file that `--write` names.
+//! Prints the figures of a campaign, and writes them to its block of the results page.
 
-use std::path::Path;
+use std::process::ExitCode;
 
-use super::{origin, write};
+use super::blocks::{Block, update};
+use super::{figures, in_tree, origin, read, write};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
 
+pub(super) const PAGE: &str = "docs/results.md";
+/// Marks a figure that has missed its target.
+pub const MISSED: &str = "**missed**";
 pub const WRITE: Flag =
-    Flag { name: "--write", value: Some("FILE"), help: "also write the report to this file, replacing it" };
+    Flag { name: "--write", value: None, help: "replace the figures in docs/results.md and the README" };
 
-/// The report of one run of a campaign, in Markdown.
-pub struct CampaignReport<'a> {
-    arguments: &'a Arguments,
-    campaign: &'a str,
-    sections: Vec<String>,
-}
-
-impl<'a> CampaignReport<'a> {
-    pub fn new(arguments: &'a Arguments, campaign: &'a str) -> Self {
-        Self { arguments, campaign, sections: Vec::new() }
+/// Prints a report in Markdown, and returns the campaign's exit status. `--write` stores the report, unless the run has failed.
+pub fn publish(
+    arguments: &Arguments,
+    campaign: &str,
+    report: &str,
+    has_passed: bool,
+) -> Result<ExitCode, Error> {
+    let text = format!("{}\n\n{}", origin::describe(campaign, arguments), report.trim());
+    println!("\n{text}");
+    if has_passed && arguments.has(WRITE.name) {
+        let page = update(&read(&in_tree(PAGE))?, &Block { name: campaign.into(), text });
+        let readme = figures::generate(&page)?;
+        write(&in_tree(PAGE), &page)?;
+        write(&in_tree(&readme.path), &readme.text)?;
     }
-
-    /// Prints a section with its origin. The file is written after each section, so a later failure loses nothing.
-    pub fn add(&mut self, title: &str, body: &str) -> Result<(), Error> {
-        let origin = origin::describe(self.campaign, self.arguments);
-        let section = format!("# {title}\n\n{origin}\n\n{}\n", body.trim());
-        print!("\n{section}");
-        self.sections.push(section);
-        let Some(path) = self.arguments.text(WRITE.name) else { return Ok(()) };
-        write(Path::new(path), &self.sections.join("\n"))
-    }
-}
-
-/// Prints and writes a report that has a single section.
-pub fn publish(arguments: &Arguments, campaign: &str, title: &str, body: &str) -> Result<(), Error> {
-    CampaignReport::new(arguments, campaign).add(title, body)
+    Ok(ExitCode::from(u8::from(!has_passed)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::commands::campaigns::CAMPAIGNS;
+    use crate::documents::blocks::find;
 
     #[test]
-    fn the_file_has_all_sections_of_the_last_run() {
-        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
-        let line = ["--write".to_owned(), path.display().to_string()];
-        let arguments = Arguments::parse(line.into_iter(), &[WRITE]).unwrap();
-        publish(&arguments, "upgrades", "A", "earlier run").unwrap();
-        let mut report = CampaignReport::new(&arguments, "upgrades");
-        report.add("B", "first").unwrap();
-        report.add("C", "second").unwrap();
-        let text = std::fs::read_to_string(&path).unwrap();
-        assert!(text.starts_with("# B\n\n`cargo xtask campaign upgrades`, 2"), "{text}");
-        assert!(text.contains("\n\nfirst\n\n# C\n") && text.ends_with("\n\nsecond\n"), "{text}");
+    fn the_page_has_a_block_for_exactly_those_campaigns_that_write_one() {
+        let page = read(&in_tree(PAGE)).unwrap();
+        for campaign in CAMPAIGNS {
+            let has_block = find(&page, campaign.name).is_some();
+            assert_eq!(campaign.accepts(WRITE.name), has_block, "{}", campaign.name);
+            assert_eq!(campaign.results_link().is_some(), has_block, "{}", campaign.name);
+        }
     }
 }

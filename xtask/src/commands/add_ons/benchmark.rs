@@ -6,7 +6,7 @@ use std::time::Instant;
 use super::Stage;
 use super::description::AddOn;
 use crate::commands::bench::statistics::{Ratio, Summary};
-use crate::documents::records::MISSED;
+use crate::documents::results::MISSED;
 use crate::error::Error;
 
 const RATIO_TARGET: f64 = 1.5;

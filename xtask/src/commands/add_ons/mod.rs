@@ -14,12 +14,12 @@ use self::description::{AddOn, Part};
 use super::{BUILD, KEEP, VERBOSE, build, expect, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::in_tree;
-use crate::documents::results::{CampaignReport, WRITE};
+use crate::documents::results::{WRITE, publish};
 use crate::error::{Error, report};
 use crate::fixture::{Fixture, Needs, Supplies, Tool, shell};
 use crate::progress::Progress;
 
-/// The variable that names the directory of add-ons. It is no flag, so that it also reaches this campaign through `campaign all`.
+/// The variable that names the directory of add-ons.
 const DIRECTORY_VARIABLE: &str = "KUBEWRIGHT_ADD_ONS";
 /// The name of the campaign and of its cluster.
 const NAME: &str = "add-ons";
@@ -78,7 +78,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let stage = Stage { fixture, progress: &progress, is_verbose: arguments.has(VERBOSE.name) };
     let ended = equip(&directory).and_then(|()| {
         stage.run(NAME, "", "[ -e baseline.json ] || adopt_cluster")?;
-        run_parts(&stage, &chosen, pair_count, CampaignReport::new(&arguments, NAME))
+        run_parts(&stage, &chosen, pair_count, &arguments)
     });
     if arguments.has(KEEP.name) {
         stage.fixture.keep();
@@ -112,9 +112,9 @@ fn run_parts(
     stage: &Stage<'_>,
     chosen: &[(Part, &AddOn)],
     pair_count: usize,
-    mut campaign_report: CampaignReport<'_>,
+    arguments: &Arguments,
 ) -> Result<ExitCode, Error> {
-    let (mut status, mut rows) = (ExitCode::SUCCESS, String::new());
+    let (mut has_passed, mut rows, mut body) = (true, String::new(), String::new());
     let use_helm = |part: Part| {
         let script =
             format!("ln -sf /opt/{} /usr/bin/helm; helm version --template '{{{{.Version}}}}'", part.name());
@@ -126,7 +126,7 @@ fn run_parts(
         for add_on @ AddOn { name, version, change, note, .. } in of(part) {
             let outcome = compare(stage, part, add_on).unwrap_or_else(|error| {
                 report(&error);
-                status = ExitCode::FAILURE;
+                has_passed = false;
                 "**failed**".into()
             });
             let judge = if add_on.namespace.is_some() { &helm } else { "kubectl" };
@@ -136,15 +136,14 @@ fn run_parts(
     }
     if !rows.is_empty() {
         let head = "| add-on | judge | change | outcome | note |\n|---|---|---|---|---|";
-        campaign_report.add("Real add-ons", &format!("{METHOD}\n\n{head}\n{rows}"))?;
+        body = format!("{METHOD}\n\n{head}\n{rows}\n");
     }
     if !of(Part::Benchmark).is_empty() {
         let helm = use_helm(Part::Helm4)?;
         let figures = benchmark::measure(stage, &of(Part::Benchmark), pair_count)?;
-        campaign_report
-            .add("The plan of large add-ons", &format!("Both sides run Helm {}. {figures}", helm.trim()))?;
+        let _ = write!(body, "Both sides run Helm {}. {figures}", helm.trim());
     }
-    Ok(status)
+    publish(arguments, NAME, &body, has_passed)
 }
 
 /// Takes an add-on through its steps, first with its judge and then with Kubewright. Returns the outcome for the report.

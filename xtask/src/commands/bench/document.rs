@@ -1,18 +1,12 @@
-//! Renders the measurements as tables. Has no side effects.
+//! Renders the measurements as a table. Has no side effects.
 
-use super::PHASE;
+use std::collections::BTreeMap;
+
+use super::floor;
 use super::pairs::{Arm, Pair};
 use super::statistics::{Ratio, Summary};
 use super::target::Target::{self, Floor, NineOfTen, OfKubeadm};
-use super::{floor, phases};
-use crate::documents::records::MISSED;
-
-/// The conditions of a measurement, as names and values.
-pub type Circumstances = [(&'static str, String)];
-
-/// If `mark-control-plane` takes more seconds than this, the node has missed a registration attempt. kubeadm polls every
-/// half second. A node that misses the kubelet's attempt at 3.1 s waits for the one at 6.3 s.
-const SLOT_MISSED: f64 = 2.0;
+use crate::documents::results::MISSED;
 
 /// The unit in which a quantity is printed.
 #[derive(Clone, Copy)]
@@ -34,7 +28,7 @@ impl Unit {
     }
 }
 
-/// A row of the first table.
+/// A row of the table.
 struct Row {
     measure: &'static str,
     quantity: &'static str,
@@ -88,27 +82,10 @@ const ROWS: &[Row] = &[
 ];
 
 /// Renders everything that was measured.
-pub fn render(circumstances: &Circumstances, load: &dyn Fn(&str) -> Vec<Pair>) -> String {
-    let mut text = String::new();
-    for (name, value) in circumstances {
-        text.push_str(&format!("- {name}: {value}\n"));
-    }
-    text.push_str(
-        "\n| measure | pairs | kubeadm | Kubewright | floor | ratio | target |\n|---|---|---|---|---|---|---|\n",
-    );
-    for row in ROWS {
-        text.push_str(&render_row(row, &load(row.measure)));
-    }
-    for (measure, title) in [
-        ("init", "init"),
-        ("early-join", "join right after init"),
-        ("join", "join"),
-        ("control-plane-join", "join --control-plane"),
-    ] {
-        text.push_str(&render_phases(title, &load(measure)));
-    }
-    text.push_str(&render_slots(&load("init")));
-    text
+pub fn render(measured: &BTreeMap<&str, Vec<Pair>>) -> String {
+    let head = "| measure | pairs | kubeadm | Kubewright | floor | ratio | target |\n|---|---|---|---|---|---|---|\n";
+    let rows = ROWS.iter().filter_map(|row| Some(render_row(row, measured.get(row.measure)?)));
+    rows.fold(head.to_owned(), |text, row| text + &row)
 }
 
 fn render_row(row: &Row, pairs: &[Pair]) -> String {
@@ -148,50 +125,6 @@ fn render_ratio(ratio: &Ratio, count: usize) -> String {
         return format!("{:.3}", ratio.median);
     }
     format!("{:.3} ({low:.3} to {high:.3})", ratio.median)
-}
-
-/// The table of the time per phase, derived from the output of both programs.
-fn render_phases(title: &str, pairs: &[Pair]) -> String {
-    let mut text = format!(
-        "\n## Where the time of `{title}` goes\n\nMedians in seconds, from a phase's first line to the next one's.\n\n\
-         | phase | kubeadm | Kubewright |\n|---|---|---|\n"
-    );
-    for phase in phases::names() {
-        let name = format!("{PHASE}{phase}");
-        let median = |arm| {
-            let values: Vec<f64> =
-                pairs.iter().filter_map(|pair| side(pair, arm).get(&name).copied()).collect();
-            Summary::of(&values).map(|summary| format!("{:.2}", summary.median))
-        };
-        let (reference, ours) = (median(Arm::Reference), median(Arm::Ours));
-        if reference.is_some() || ours.is_some() {
-            let shown = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
-            text.push_str(&format!("| {phase} | {} | {} |\n", shown(reference), shown(ours)));
-        }
-    }
-    text
-}
-
-fn render_slots(pairs: &[Pair]) -> String {
-    let missed = |arm| {
-        let times =
-            pairs.iter().filter_map(|pair| side(pair, arm).get(&format!("{PHASE}mark-control-plane")));
-        times.filter(|time| **time > SLOT_MISSED).count()
-    };
-    format!(
-        "\nIn `init` the kubelet registers the node at fixed times after its start; `mark-control-plane` waits for it. It \
-         waited longer than {SLOT_MISSED} s in {} of {count} runs of kubeadm, and in {} of {count} of Kubewright.\n",
-        missed(Arm::Reference),
-        missed(Arm::Ours),
-        count = pairs.len(),
-    )
-}
-
-fn side(pair: &Pair, arm: Arm) -> &super::pairs::Sample {
-    match arm {
-        Arm::Reference => &pair.reference,
-        Arm::Ours => &pair.ours,
-    }
 }
 
 fn values(pairs: &[Pair], quantity: &str) -> Vec<(f64, f64)> {
@@ -242,27 +175,5 @@ mod tests {
         assert_eq!(Unit::Milliseconds.show(0.0021), "2.1");
         assert_eq!(Unit::MebibytesOfKibibytes.show(2048.0), "2.0");
         assert_eq!(Unit::Megabytes.show(74_789_026.0), "74.79");
-    }
-
-    #[test]
-    fn phases_that_neither_told_have_no_line() {
-        let text = render_phases("init", &[pair("phase certs", 1.0, 0.25)]);
-        assert!(text.ends_with("|---|---|---|\n| certs | 1.00 | 0.25 |\n"), "{text}");
-    }
-
-    #[test]
-    fn missed_registrations_are_counted() {
-        let text = render_slots(&[
-            pair("phase mark-control-plane", 6.5, 0.1),
-            pair("phase mark-control-plane", 0.1, 0.1),
-        ]);
-        assert!(text.contains("in 1 of 2 runs of kubeadm, and in 0 of 2 of Kubewright"), "{text}");
-    }
-
-    #[test]
-    fn every_row_and_circumstance_is_in_the_document() {
-        let text = render(&[("kernel", "6.1".to_owned())], &|_| Vec::new());
-        assert!(text.contains("- kernel: 6.1\n"));
-        assert!(ROWS.iter().all(|row| text.contains(row.title)));
     }
 }

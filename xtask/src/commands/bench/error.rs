@@ -1,7 +1,6 @@
 //! The errors of the benchmarks.
 
 use std::io;
-use std::path::PathBuf;
 
 use super::pairs::Arm;
 
@@ -17,9 +16,6 @@ pub enum BenchError {
     /// A program's output does not have the expected form.
     #[error("the {what} can't be found in: {found}")]
     Unexpected { what: &'static str, found: String },
-    /// Stored measurements can't be used.
-    #[error("{path} holds no measurements; remove it")]
-    Stored { path: PathBuf },
     /// An operation on the host failed.
     #[error("can't {what}")]
     Io { what: String, source: io::Error },

@@ -1,24 +1,21 @@
 //! `cargo xtask campaign bench`: compares the program's speed and size with kubeadm's.
 //!
-//! The measurements are listed in [`MEASURES`]. Each can be run by itself, and its results are stored, so that one document
-//! covers all of them. Nothing here passes or fails: no test depends on a time.
+//! The measurements are listed in [`MEASURES`]. Nothing here passes or fails: no test depends on a time.
 
-mod circumstances;
 mod document;
 mod error;
 pub mod floor;
 mod local;
 mod nodes;
 pub mod pairs;
-mod phases;
 mod stand;
 mod start_up;
 pub mod state;
 pub mod statistics;
-mod store;
 mod target;
 mod timed;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -34,7 +31,6 @@ pub use error::BenchError;
 use pairs::{Arm, Pair};
 use stand::Stand;
 use start_up::StartUp;
-use store::Store;
 
 pub const FLAGS: &[Flag] = &[
     Flag { name: "--pairs", value: Some("N"), help: "runs of each program (default: 10, of short ones 30)" },
@@ -44,11 +40,7 @@ pub const FLAGS: &[Flag] = &[
         value: Some("FILE"),
         help: "measure this build of the program (default: make one)",
     },
-    Flag { name: "--render", value: None, help: "measure nothing, print what was measured before" },
 ];
-
-/// The prefix of the quantities that are the duration of a phase.
-const PHASE: &str = "phase ";
 
 /// The two programs on the host.
 pub struct Programs {
@@ -151,39 +143,23 @@ const MEASURES: &[Measure] = &[
 ];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let mut wanted = arguments.parts(MEASURES.iter(), |it| it.name)?;
+    let wanted = arguments.parts(MEASURES.iter(), |it| it.name)?;
     let progress = Progress::begin();
     let mut tell = |line: &str| progress.tell(line);
     let lab = open_lab()?;
     let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
     let ours = build::chosen(&arguments)?;
     let programs = Programs { reference: set.kubeadm_reference.clone(), ours };
-    let circumstances = circumstances::observe(&set, &programs);
-    circumstances.iter().for_each(|(name, value)| tell(&format!("{name}: {value}")));
-    let store = Store::of(&[&programs.reference, &programs.ours])?;
-    if !arguments.has("--render") {
-        let stand = Stand::prepare(&lab, &set, &programs.ours)?;
-        let bench = Bench { stand: &stand, programs: &programs };
-        let pairs = |measure: &Measure| arguments.count("--pairs", measure.pairs);
-        // A whole run that has stopped goes on with what it lacks.
-        let is_lacking =
-            |measure: &&Measure| store.load(measure.name).map_or(true, |it| it.len() != measure.pairs);
-        if arguments.words.is_empty() && !arguments.has("--pairs") && wanted.iter().any(is_lacking) {
-            wanted.retain(is_lacking);
-        }
-        for measure in wanted {
-            tell(measure.name);
-            store.keep(measure.name, &(measure.run)(&bench, pairs(measure)?, &mut tell)?)?;
-        }
+    let stand = Stand::prepare(&lab, &set, &programs.ours)?;
+    let (bench, mut measured) = (Bench { stand: &stand, programs: &programs }, BTreeMap::new());
+    for measure in wanted {
+        tell(measure.name);
+        let pairs = arguments.count("--pairs", measure.pairs)?;
+        measured.insert(measure.name, (measure.run)(&bench, pairs, &mut tell)?);
     }
-    let mut stored = std::collections::BTreeMap::new();
-    for measure in MEASURES {
-        stored.insert(measure.name, store.load(measure.name)?);
-    }
-    let load = |measure: &str| stored.get(measure).cloned().unwrap_or_default();
-    let body = document::render(&circumstances, &load);
-    publish(&arguments, "bench", "Benchmarks", &body)?;
-    Ok(ExitCode::SUCCESS)
+    let body =
+        format!("kubeadm and the components are of {}.\n\n{}", set.version, document::render(&measured));
+    publish(&arguments, "bench", &body, true)
 }
 
 #[cfg(test)]

@@ -63,10 +63,8 @@ fn order(number: usize) -> [Arm; 2] {
     if number.is_multiple_of(2) { [Arm::Reference, Arm::Ours] } else { [Arm::Ours, Arm::Reference] }
 }
 
-/// The totals of a pair. Phase times appear only in the document.
 fn describe(pair: &Pair) -> String {
-    let totals = pair.reference.iter().filter(|(name, _)| !name.starts_with(super::PHASE));
-    let both = totals.filter_map(|(name, reference)| {
+    let both = pair.reference.iter().filter_map(|(name, reference)| {
         let ours = pair.ours.get(name)?;
         Some(format!("{name} {reference:.3} / {ours:.3}"))
     });

@@ -1,7 +1,7 @@
 //! The values that the project aims at, and whether a measurement has reached them.
 
 use super::statistics::{Ratio, Summary};
-use crate::documents::records::MISSED;
+use crate::documents::results::MISSED;
 
 /// A time that is at most this multiple of its floor counts as done.
 const NEAR_THE_FLOOR: f64 = 1.1;

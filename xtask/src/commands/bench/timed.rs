@@ -1,7 +1,6 @@
-//! Runs a command in a machine, and records its time, its resource usage, and the time of each line of output.
+//! Runs a command in a machine, and records its time and its resource usage.
 
-use std::io::{BufRead, BufReader, Read};
-use std::process::ChildStderr;
+use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -11,7 +10,6 @@ use dev::machine::Machine;
 
 use super::BenchError;
 use super::pairs::{Arm, Sample};
-use super::phases;
 use crate::error::Error;
 use crate::memory;
 
@@ -24,7 +22,7 @@ const LOOKS: Duration = Duration::from_millis(5);
 
 /// A run that succeeded.
 pub struct Run {
-    /// `exit` and `cpu` in seconds, `memory` in KiB, and the durations of the phases that the output shows.
+    /// `exit` and `cpu` in seconds, and `memory` in KiB.
     pub sample: Sample,
     pub ended: Instant,
     pub stdout: String,
@@ -35,7 +33,6 @@ pub fn run(machine: &Machine, arm: Arm, arguments: &[&str]) -> Result<Run, Error
     let program = super::stand::program(arm);
     let command = [&["bash", "-c", SCRIPT, "bash", &program], arguments].concat();
     let started = |source| BenchError::Io { what: format!("run {}", arguments.join(" ")), source };
-    let begin = Instant::now();
     let mut running = machine.command(&command).spawn()?;
     let helper = running.child().id();
     let over = Arc::new(AtomicBool::new(false));
@@ -44,15 +41,7 @@ pub fn run(machine: &Machine, arm: Arm, arguments: &[&str]) -> Result<Run, Error
         thread::spawn(move || memory::peak_below(helper, "kubeadm", LOOKS, &over))
     };
     let errors = running.child().stderr.take().map(|stream| thread::spawn(move || read_all(stream)));
-    let mut stdout = String::new();
-    let mut told = Vec::new();
-    if let Some(stream) = running.child().stdout.take() {
-        for line in BufReader::new(stream).lines().map_while(Result::ok) {
-            told.push((begin.elapsed(), line.clone()));
-            stdout.push_str(&line);
-            stdout.push('\n');
-        }
-    }
+    let stdout = running.child().stdout.take().map(read_all).unwrap_or_default();
     let status = running.wait().map_err(started)?;
     let ended = Instant::now();
     over.store(true, Ordering::Relaxed);
@@ -64,8 +53,8 @@ pub fn run(machine: &Machine, arm: Arm, arguments: &[&str]) -> Result<Run, Error
     }
     let times = String::from_utf8_lossy(&machine.read_file(TIMES)?).into_owned();
     let [exit, cpu] = parse_times(&times).ok_or(BenchError::Unexpected { what: "times", found: times })?;
-    let mut sample = phases::durations(&told, ended - begin);
-    sample.extend([("exit".to_owned(), exit), ("cpu".to_owned(), cpu), ("memory".to_owned(), peak as f64)]);
+    let sample =
+        [("exit".to_owned(), exit), ("cpu".to_owned(), cpu), ("memory".to_owned(), peak as f64)].into();
     Ok(Run { sample, ended, stdout })
 }
 
@@ -80,7 +69,7 @@ fn parse_times(text: &str) -> Option<[f64; 2]> {
     }
 }
 
-fn read_all(mut stream: ChildStderr) -> String {
+fn read_all(mut stream: impl Read) -> String {
     let mut text = Vec::new();
     // If reading fails, use what has been read so far.
     _ = stream.read_to_end(&mut text);

@@ -1,25 +1,40 @@
 //! Builds the programs of this repository.
 
 mod c_compiler;
-mod identity;
 mod target;
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 pub use c_compiler::variables as variables_of_c;
-pub use identity::{BuildIdentity, is_same_program};
 pub use target::{MAC, TARGETS, Target, WINDOWS};
 
 use super::BUILD;
 use super::packages::Commit;
 use crate::arguments::Arguments;
+use crate::documents::in_tree;
 use crate::error::Error;
 
 const PROGRAM: &str = "kubewright";
 /// Benchmarks and campaigns use the profile of the packages, so that they measure the program that is shipped.
 const PROFILE: &str = "--profile=dist";
+/// What the program is built from.
+const SOURCES: [&str; 5] = ["crates", "Cargo.toml", "Cargo.lock", ".cargo", "rust-toolchain.toml"];
+
+/// Whether the checkout has the same sources of the program as this commit.
+pub fn has_sources_of(commit: &str) -> bool {
+    let mut git = Command::new("git");
+    git.current_dir(in_tree(".")).args(["diff", "--quiet", commit, "--"]).args(SOURCES);
+    git.output().is_ok_and(|output| output.status.success())
+}
+
+/// Whether a build has the feature `failpoints`: only then does it refuse a malformed point.
+pub fn has_failpoints(program: &Path) -> bool {
+    let variables = [("KUBEWRIGHT_TRACE", "/dev/null"), ("KUBEWRIGHT_KILL", "nowhere")];
+    let output = Command::new(program).arg("version").envs(variables).output();
+    output.is_ok_and(|output| !output.status.success())
+}
 
 /// The program that `--program` names, or else a new build of this repository.
 pub fn chosen(arguments: &Arguments) -> Result<PathBuf, Error> {

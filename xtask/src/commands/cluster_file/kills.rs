@@ -13,13 +13,12 @@ use super::trial::{ClusterSpec, Listed, Trial, attempt};
 use crate::arguments::{Arguments, Flag};
 use crate::commands::test::expect;
 use crate::commands::{BUILD, Ground, build};
-use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::ensure_bundle;
 
 const EVERY: Flag =
     Flag { name: "--every", value: Some("N"), help: "interrupt at each N-th request (default: 1)" };
-pub const FLAGS: &[Flag] = &[EVERY, BUILD, WRITE];
+pub const FLAGS: &[Flag] = &[EVERY, BUILD];
 
 const NAME: &str = "cluster-kills";
 /// Prints the names of the cordoned nodes.
@@ -70,15 +69,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         .tell(&format!("{cut} lines were cut; the longest wait for a lock: {:.1} s", until.as_secs_f64()));
     expect("runs were killed and cut off", killed > 0 && cut > 0, &format!("{killed} and {cut}"))?;
     trial.end()?;
-    let body = format!(
-        "A worker leaves a cluster of three hosts, and joins it again, by `kubewright cluster apply`. The run is killed at each question or \
-         command that it sends to a host, one after the other. Or all packets from it to that host are dropped. The next run always \
-         completes the change, and leaves no node cordoned.\n\n| | runs | the next run can begin after |\n|---|---|---|\n\
-         | killed | {killed} | at most {:.1} s |\n| lines cut | {cut} | at most {:.1} s |\n",
-        longest.as_secs_f64(),
-        until.as_secs_f64()
-    );
-    publish(&arguments, NAME, "Clusters from one file", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

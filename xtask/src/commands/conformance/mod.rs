@@ -122,8 +122,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let reports = jobs::run(jobs.into()).into_iter().collect::<Result<Vec<_>, Error>>()?;
 
     let (body, is_same) = compare(&reports);
-    publish(&arguments, "conformance", &format!("Conformance, mode {mode}"), &body)?;
-    Ok(if is_same { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    publish(&arguments, "conformance", &body, is_same)
 }
 
 /// Returns the first machine, with the program and the bundle, once the system's Pods are ready.

@@ -5,7 +5,6 @@ mod cases;
 mod cluster;
 mod trial;
 
-use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::thread::sleep;
 
@@ -14,7 +13,6 @@ use self::cluster::{Cause, Cluster};
 use self::trial::{DIAGNOSIS_INTERVAL, Trial};
 use super::{BUILD, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{CampaignReport, WRITE};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -33,29 +31,14 @@ const KEEP: Flag = Flag {
     value: None,
     help: "make each fault, and leave its cluster to somebody who wants to look for the cause",
 };
-pub const FLAGS: &[Flag] = &[BUILD, FROM, CLUSTER, KEEP, WRITE];
+pub const FLAGS: &[Flag] = &[BUILD, FROM, CLUSTER, KEEP];
 
 /// The number of diagnoses of a healthy cluster. The first one runs right after its creation.
 const LOOKS: usize = 10;
 
-/// A kind of case. Each has its own section in the report.
-struct Kind {
-    name: &'static str,
-    title: &'static str,
-    columns: &'static str,
-}
-
-const KINDS: [Kind; 3] = [
-    Kind { name: "single", title: "One fault", columns: "fault | causes | time | repaired" },
-    Kind { name: "pair", title: "Two faults at once", columns: "faults | causes | time | repaired" },
-    Kind { name: "healthy", title: "Healthy clusters", columns: "cluster | errors reported | time" },
-];
-
 struct CaseOutcome {
-    kind: &'static str,
     is_right: bool,
-    has_person: bool,
-    /// A row of the table.
+    /// The line that describes the outcome.
     row: String,
 }
 
@@ -82,14 +65,10 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if !arguments.has(CLUSTER.name) {
         cluster.down();
     }
-    let (outcomes, mut report) = (outcomes?, CampaignReport::new(&arguments, "diagnoses"));
-    for kind in &KINDS {
-        let rows: Vec<&CaseOutcome> = outcomes.iter().filter(|outcome| outcome.kind == kind.name).collect();
-        if !rows.is_empty() {
-            report.add(kind.title, &kind.table(&rows))?;
-        }
-    }
-    Ok(if outcomes.iter().all(|outcome| outcome.is_right) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let (right, wrong): (Vec<_>, Vec<_>) = outcomes?.into_iter().partition(|outcome| outcome.is_right);
+    wrong.iter().for_each(|outcome| println!("failed: {}", outcome.row));
+    println!("{} right, {} wrong", right.len(), wrong.len());
+    Ok(if wrong.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 fn chosen_cases(arguments: &Arguments) -> Result<Vec<Case>, Error> {
@@ -156,12 +135,12 @@ fn try_faults(
         Ok(()) => format!("{way}, in {} rounds", trial.rounds),
         Err(reason) => {
             progress.tell(&trial.transcript);
-            format!("**wrong:** {reason}")
+            format!("wrong: {reason}")
         }
     };
     let (causes, seconds) = trial.diagnosis.map(|found| (found.causes, found.seconds)).unwrap_or_default();
     let row = format!("{} | {} | {seconds:.1} s | {repaired}", case.name(), codes(&causes));
-    Ok(CaseOutcome { kind: case.kind(), is_right: verdict.is_ok(), has_person, row })
+    Ok(CaseOutcome { is_right: verdict.is_ok(), row })
 }
 
 fn try_healthy(cluster: &Cluster<'_>, case: &Case, healthy: &Healthy) -> Result<CaseOutcome, Error> {
@@ -174,9 +153,9 @@ fn try_healthy(cluster: &Cluster<'_>, case: &Case, healthy: &Healthy) -> Result<
         longest = longest.max(found.seconds);
         sleep(DIAGNOSIS_INTERVAL);
     }
-    let mark = if errors.is_empty() { "" } else { "**wrong:** " };
+    let mark = if errors.is_empty() { "" } else { "wrong: " };
     let row = format!("{} | {mark}{} | {longest:.1} s", case.name(), codes(&errors));
-    Ok(CaseOutcome { kind: case.kind(), is_right: errors.is_empty(), has_person: false, row })
+    Ok(CaseOutcome { is_right: errors.is_empty(), row })
 }
 
 fn codes(causes: &[Cause]) -> String {
@@ -184,23 +163,4 @@ fn codes(causes: &[Cause]) -> String {
         return "none".into();
     }
     Vec::from_iter(causes.iter().map(|cause| format!("`{}`", cause.code))).join(", ")
-}
-
-impl Kind {
-    fn table(&self, rows: &[&CaseOutcome]) -> String {
-        let right = || rows.iter().filter(|outcome| outcome.is_right);
-        let decided = match right().filter(|outcome| outcome.has_person).count() {
-            0 => String::new(),
-            count => format!(", {count} of them with a person's decision"),
-        };
-        let rule = "---|".repeat(self.columns.split('|').count());
-        let mut table = format!(
-            "{} of {} right{decided}.\n\n| {} |\n|{rule}\n",
-            right().count(),
-            rows.len(),
-            self.columns
-        );
-        rows.iter().for_each(|outcome| _ = writeln!(table, "| {} |", outcome.row));
-        table
-    }
 }

@@ -14,8 +14,7 @@ use crate::commands::bench::floor;
 use crate::commands::bench::pairs::{self, Arm, Pair, Sample};
 use crate::commands::bench::statistics::{Ratio, Summary};
 use crate::commands::{BUILD, Ground, build};
-use crate::documents::records::MISSED;
-use crate::documents::results::{WRITE, publish};
+use crate::documents::results::{MISSED, WRITE, publish};
 use crate::error::Error;
 use crate::fixture::{init_config, plain_machines, shell};
 
@@ -41,8 +40,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     std::fs::remove_dir_all(&sites).map_err(|source| Error::File { path: sites, source })?;
     let report = render(&pairs?)
         .ok_or_else(|| Error::Scenario { fact: "a pair of runs".into(), found: "none".into() })?;
-    publish(&arguments, "bare-host", "From a bare host", &report)?;
-    Ok(ExitCode::SUCCESS)
+    publish(&arguments, "bare-host", &report, true)
 }
 
 fn measure(

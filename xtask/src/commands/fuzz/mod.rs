@@ -12,13 +12,11 @@ use build::build;
 use hunt::Hunt;
 
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[
     Flag { name: "--seconds", value: Some("N"), help: "how long to look in each target (default: 600)" },
-    WRITE,
     Flag { name: "--keep", value: None, help: "add to fuzz/corpus what was found to lead somewhere new" },
 ];
 
@@ -42,7 +40,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         clean &= outcome.clean;
         table.push_str(&outcome.render(&name));
     }
-    publish(&arguments, "fuzz", "Fuzzing", &table)?;
+    print!("\n{table}");
     Ok(if clean { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 

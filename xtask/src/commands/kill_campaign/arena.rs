@@ -41,16 +41,6 @@ impl Operation {
         }
     }
 
-    /// The heading in the results.
-    pub fn title(self) -> &'static str {
-        match self {
-            Self::Init => "`init`",
-            Self::Join => "`join` of a worker node",
-            Self::ControlPlaneJoin => "`join` of a control-plane node",
-            Self::Renew => "`certs renew all`",
-        }
-    }
-
     fn arguments(self) -> &'static [&'static str] {
         match self {
             Self::Init => &["kubeadm", "init", "--config", PATH, "--upload-certs"],

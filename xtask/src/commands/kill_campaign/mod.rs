@@ -21,7 +21,6 @@ use round::{Unbroken, Verdict};
 use super::build;
 use super::{BUILD, DEFAULT_VERSION, VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -36,7 +35,6 @@ pub const FLAGS: &[Flag] = &[
         value: None,
         help: "undo what was killed, and prove that the host is as it was before it",
     },
-    WRITE,
 ];
 
 /// The number of attempts at a point, if the run deviates from the uninterrupted one before it is killed.
@@ -77,17 +75,12 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
 
     let (visited, equal) = ledger.tally();
-    let (how, judged) = match sequel {
-        Sequel::Again => ("", "ended like an uninterrupted run"),
-        Sequel::AgainWithoutRecord => (", with the record deleted", "ended like an uninterrupted run"),
-        Sequel::Undo => (", then `undo`", "left the host as it was before"),
+    let judged = match sequel {
+        Sequel::Again | Sequel::AgainWithoutRecord => "ended like an uninterrupted run",
+        Sequel::Undo => "left the host as it was before",
     };
-    let body = format!(
-        "{mutations} changes, {counted} points. {visited} points were visited, and {equal} {judged}.\n{}",
-        ledger.render_faults(&unbroken, &points)
-    );
-    let title = format!("{}{how}", operation.title());
-    publish(&arguments, "kill", &title, &body)?;
+    println!("Of {counted} points, {visited} were visited, and {equal} {judged}.");
+    print!("{}", ledger.render_faults(&unbroken, &points));
     ledger.close()?;
     Ok(if equal == chosen.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

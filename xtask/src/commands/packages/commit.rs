@@ -12,7 +12,7 @@ pub struct Commit {
     pub time: String,
     /// The commit time in the form `2026-12-20T17:00:00Z`.
     pub date: String,
-    /// Whether the program's sources have no uncommitted changes. New verdicts of tests do not count.
+    /// Whether the program's sources have no uncommitted changes.
     is_clean: bool,
 }
 
@@ -27,7 +27,7 @@ impl Commit {
             id: git(&["rev-parse", "HEAD"])?,
             time: git(&["log", "-1", "--format=%ct"])?,
             date: git(&["log", "-1", "--format=%cd", date])?,
-            is_clean: build::is_same_program(&["HEAD"]),
+            is_clean: build::has_sources_of("HEAD"),
         })
     }
 

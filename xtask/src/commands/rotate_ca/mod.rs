@@ -14,7 +14,6 @@ use dev::cluster::{ClusterSpec, Kubeadm};
 
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::prepared_machines;
 use crate::story::Story;
@@ -23,7 +22,7 @@ use stage::Stage;
 const CONTROL_PLANES: Flag =
     Flag { name: "--control-planes", value: Some("N"), help: "how many control-plane nodes (default: 3)" };
 const HARDENED: Flag = Flag { name: "--hardened", value: None, help: "create the nodes with --hardened" };
-pub const FLAGS: &[Flag] = &[CONTROL_PLANES, HARDENED, VERSION, WRITE, BUILD];
+pub const FLAGS: &[Flag] = &[CONTROL_PLANES, HARDENED, VERSION, BUILD];
 
 type Scenario = fn(&Stage<'_>, &mut Story<'_>) -> Result<(), Error>;
 
@@ -56,9 +55,5 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     let missed = stage.missed.into_inner().unwrap_or_else(PoisonError::into_inner);
     missed.iter().for_each(|aim| story.tell("missed", aim));
-    let kind = if is_hardened { "hardened" } else { "plain" };
-    let title = format!("Rotation of CAs: {}, {kind}, control-plane nodes: {control_planes}", set.version);
-    let body = format!("| what happens | result |\n|---|---|\n{}", story.rows());
-    publish(&arguments, "rotate-ca", &title, &body)?;
     Ok(if missed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -1,8 +1,7 @@
 //! Runs a scenario on a fixture.
 
 use super::browser;
-use super::scenario::{Claim, Scenario, Step, Verb};
-use super::verdict::ClaimOutcome;
+use super::scenario::{Scenario, Step, Verb};
 use crate::commands::test::expect;
 use crate::error::Error;
 use crate::fixture::{Fixture, Supplies};
@@ -20,27 +19,15 @@ pub struct Options {
 }
 
 impl Scenario {
-    /// Runs the steps, up to the first failure. `on_claim` gets each claim that fails, or all of whose steps pass in this run.
-    ///
-    /// Returns the cluster, which the next scenario can take as `inherited`.
-    pub fn play<'a>(
-        &'a self,
-        supplies: &'a Supplies,
-        inherited: Option<Fixture<'a>>,
-        options: Options,
-        progress: &Progress,
-        mut on_claim: impl FnMut(&Claim, ClaimOutcome) -> Result<(), Error>,
-    ) -> Result<Fixture<'a>, Error> {
+    /// Runs the steps, up to the first failure.
+    pub fn play(&self, supplies: &Supplies, options: Options, progress: &Progress) -> Result<(), Error> {
         let Self { name, needs, claims, .. } = self;
+        let has_step = claims.iter().flat_map(|claim| &claim.steps).any(|step| step.line >= options.from);
+        expect(&format!("{name} has a step at line {} or later", options.from), has_step, "none")?;
         let open = if options.from == 0 { Fixture::new } else { Fixture::open };
-        let fixture = inherited.map_or_else(|| open(supplies, &self.cluster_name(), needs), Ok);
-        if let (Err(_), Some(first)) = (&fixture, claims.first()) {
-            on_claim(first, ClaimOutcome::Failed)?;
-        }
-        let fixture = fixture?;
-        let is_due = |step: &Step| step.line >= options.from;
+        let fixture = open(supplies, &self.cluster_name(), needs)?;
         for claim in claims {
-            for step in claim.steps.iter().filter(|step| is_due(step)) {
+            for step in claim.steps.iter().filter(|step| step.line >= options.from) {
                 let place = format!("{name}:{} {}: {}", step.line, step.machine, step.script);
                 progress.tell(&place);
                 match perform(&fixture, step, progress) {
@@ -50,16 +37,13 @@ impl Scenario {
                         if options.keep {
                             fixture.keep();
                         }
-                        on_claim(claim, ClaimOutcome::Failed)?;
+                        let place = format!("{place}; its claim is: {}", claim.text);
                         return Err(Error::Step { place, source: error.into() });
                     }
                 }
             }
-            if claim.steps.iter().all(is_due) {
-                on_claim(claim, ClaimOutcome::Passed)?;
-            }
         }
-        Ok(fixture)
+        Ok(())
     }
 }
 

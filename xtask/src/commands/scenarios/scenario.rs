@@ -2,12 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
-
 use super::guide::GuideBlocks;
 use crate::documents::{in_tree, read};
 use crate::error::Error;
-use crate::fixture::{Needs, PRELUDE};
+use crate::fixture::Needs;
 
 const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/scenarios");
 
@@ -16,39 +14,14 @@ pub struct Scenario {
     pub name: String,
     /// The name of its folder.
     pub area: String,
-    /// The scenario whose cluster it continues, or its own name.
-    pub cluster: String,
     pub needs: Needs,
-    /// A digest of the needs, and of the functions and scripts that the steps can call.
-    pub setup: String,
     pub claims: Vec<Claim>,
-}
-
-/// The beginning of a file that shares the cluster of another.
-#[derive(serde::Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-struct Sequel {
-    cluster_of: String,
 }
 
 /// A sentence about the product, and the steps that show it.
 pub struct Claim {
     pub text: String,
     pub steps: Vec<Step>,
-}
-
-impl Claim {
-    /// A short digest of the steps. It leaves out their line numbers, and the functions that they call.
-    pub fn digest(&self) -> String {
-        let render = |Step { machine, verb, script, says, .. }: &Step| {
-            format!("{machine} {verb:?} {script}\n{}\n", says.join("\n"))
-        };
-        short_digest(&self.steps.iter().map(render).collect::<String>())
-    }
-}
-
-fn short_digest(text: &str) -> String {
-    Sha256::digest(text).iter().take(4).map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A script on a machine.
@@ -101,7 +74,7 @@ impl Scenario {
 
     /// The name of its cluster for `kubewright dev`.
     pub fn cluster_name(&self) -> String {
-        format!("test-{}", self.cluster)
+        format!("test-{}", self.name)
     }
 
     fn read(path: &Path) -> Result<Self, Error> {
@@ -110,17 +83,10 @@ impl Scenario {
         Ok(Self { area, ..Self::parse(&path.file_stem().unwrap_or_default().to_string_lossy(), &text)? })
     }
 
-    pub(super) fn parse(name: &str, text: &str) -> Result<Self, Error> {
+    fn parse(name: &str, text: &str) -> Result<Self, Error> {
         let malformed = |found| Error::Scenario { fact: format!("{name}.txt is a scenario"), found };
         let head: Vec<&str> = text.lines().take_while(|line| !line.starts_with("= ")).collect();
-        let (cluster, needs) = match toml::from_str(&head.join("\n")) {
-            Ok(Sequel { cluster_of }) => {
-                Self::named(&cluster_of).map(|first| (first.cluster, first.needs))?
-            }
-            Err(_) => {
-                (name.into(), toml::from_str(&head.join("\n")).map_err(|error| malformed(error.to_string()))?)
-            }
-        };
+        let needs = toml::from_str(&head.join("\n")).map_err(|error| malformed(error.to_string()))?;
         let mut claims = Vec::new();
         let mut guide = GuideBlocks::default();
         for (number, line) in (1..).zip(text.lines()).skip(head.len()) {
@@ -136,9 +102,7 @@ impl Scenario {
         if claims.is_empty() || claims.iter().any(|claim| claim.steps.is_empty()) {
             return Err(malformed("no claim, or a claim without steps".into()));
         }
-        let scripts: String = needs.files()?.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
-        let setup = short_digest(&format!("{needs:?}{PRELUDE}{scripts}"));
-        Ok(Self { name: name.into(), area: String::new(), cluster, needs, setup, claims })
+        Ok(Self { name: name.into(), area: String::new(), needs, claims })
     }
 }
 

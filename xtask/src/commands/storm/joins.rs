@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::profile::Profile;
 use super::stand::{HEARTBEAT, Stand, median};
-use crate::documents::records::MISSED;
+use crate::documents::results::MISSED;
 use crate::error::Error;
 
 const SEQUENCES: [&str; 2] = ["kubewright", "kubeadm"];

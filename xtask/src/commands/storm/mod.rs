@@ -56,6 +56,5 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     let Stand { story, has_failed, .. } = stand;
     let body = format!("{OMISSIONS}\n\n| what happens | result |\n|---|---|\n{}", story.rows());
-    publish(&arguments, "storm", "Large clusters", &body)?;
-    Ok(if has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    publish(&arguments, "storm", &body, !has_failed)
 }

@@ -175,9 +175,7 @@ fn try_on_machines(
         let supplies = Supplies::provide(program.to_owned(), &[&life.needs], progress)?;
         beside.push(Job::new(life.needs.control_planes(), move || {
             let mut report = Report::default();
-            let outcome = Outcome::of(
-                life.play(&supplies, None, Options::default(), progress, |_, _| Ok(())).map(drop),
-            );
+            let outcome = Outcome::of(life.play(&supplies, Options::default(), progress));
             report.add(format!("end-to-end:ours/{LIFE}"), outcome);
             report
         }));

@@ -1,6 +1,5 @@
 //! `cargo xtask campaign releases`: runs the program as the kubeadm of each release, and compares it with the real one.
 
-use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -15,19 +14,15 @@ use super::end_to_end::{EndToEnd, STEP_TIMEOUT};
 use super::report::{Outcome, Report};
 use super::{DEFAULT_VERSION, build, differential, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{CampaignReport, WRITE};
 use crate::error::Error;
 use crate::fixture::prepared_machines;
 use crate::progress::Progress;
 
-pub const FLAGS: &[Flag] = &[
-    Flag {
-        name: "--program",
-        value: Some("PATH"),
-        help: "the program under test (default: built from this tree)",
-    },
-    WRITE,
-];
+pub const FLAGS: &[Flag] = &[Flag {
+    name: "--program",
+    value: Some("PATH"),
+    help: "the program under test (default: built from this tree)",
+}];
 
 /// The scenarios that run for each release. The first three create a two-node cluster and use it.
 const SCENARIOS: &str = "cluster,network,reset-and-init-again,control-plane-join,control-plane-leave";
@@ -44,16 +39,15 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let program: PathBuf = build::chosen(&arguments)?;
     let comparer = build::tool("acceptance")?;
     let lab = open_lab()?;
-    let mut report = CampaignReport::new(&arguments, "releases");
     let mut clean = true;
     for version in versions {
         tell(&format!("as kubeadm {version}"));
         let set = components::ensure(&lab.dirs().cache, &version, &mut &progress)?;
-        let (mut compared, mut ran) = (Report::default(), Report::default());
+        let mut report = Report::default();
         let reference = &set.kubeadm_reference;
         let comparison =
             Comparison { comparer: &comparer, program: &program, version: &version, reference, filter: "" };
-        differential::run(comparison, &mut compared)?;
+        differential::run(comparison, &mut report)?;
         EndToEnd {
             lab: &lab,
             set: &set,
@@ -62,24 +56,15 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             name: "releases",
             only: Some(SCENARIOS),
         }
-        .run(Vec::new(), &mut ran, &progress)?;
-        let mut older = String::new();
+        .run(Vec::new(), &mut report, &progress)?;
         if version == DEFAULT_VERSION {
             let oldest = components::releases().last().unwrap_or_default();
-            let outcome = match older_kubelet(&lab, &set, &oldest, &program, &mut &progress) {
-                Ok(()) => {
-                    older = format!(
-                        "\nA worker node with kubelet {oldest} joined a control plane of {version}, and ran Pods.\n"
-                    );
-                    Outcome::Passed
-                }
-                Err(error) => Outcome::Failed(error.to_string()),
-            };
-            ran.add(format!("end-to-end:ours/kubelet-of-{oldest}"), outcome);
+            let outcome = Outcome::of(older_kubelet(&lab, &set, &oldest, &program, &mut &progress));
+            report.add(format!("end-to-end:ours/kubelet-of-{oldest}"), outcome);
         }
-        let body = render(&compared, &ran) + &older;
-        report.add(&version, &body)?;
-        clean &= compared.failed() + ran.failed() == 0;
+        report.failures().for_each(|name| println!("failed: {name}"));
+        println!("{version}: {} passed, {} failed", report.passed(), report.failed());
+        clean &= report.failed() == 0;
     }
     Ok(if clean { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -110,33 +95,4 @@ fn older_kubelet(
         return Ok(());
     }
     Err(Error::Scenario { fact: format!("a node with a kubelet {oldest}"), found })
-}
-
-fn render(compared: &Report, ran: &Report) -> String {
-    let mut text = format!(
-        "| | passed | failed |\n|---|---|---|\n| comparisons with kubeadm | {} | {} |\n| scenarios on machines | {} | {} |\n",
-        compared.passed(),
-        compared.failed(),
-        ran.passed(),
-        ran.failed()
-    );
-    for name in compared.failures().chain(ran.failures()) {
-        let _ = write!(text, "\nFailed: `{name}`\n");
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_result_names_what_failed() {
-        let (mut compared, ran) = (Report::default(), Report::default());
-        compared.add("a", Outcome::Passed);
-        compared.add("b", Outcome::Failed("why".into()));
-        let text = render(&compared, &ran);
-        assert!(text.contains("| comparisons with kubeadm | 1 | 1 |\n"), "{text}");
-        assert!(text.ends_with("| 0 | 0 |\n\nFailed: `b`\n"), "{text}");
-    }
 }

@@ -3,11 +3,9 @@
 //!
 //! The hosts and the program that inspects them all run inside one machine, so removing that machine cleans up everything.
 
-mod simulated;
-
 use std::fmt::Write as _;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use dev::components::{self, Debian};
 use dev::machine::Machine;
@@ -15,30 +13,19 @@ use dev::machine::Machine;
 use super::test::expect;
 use super::{BUILD, build, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
-use crate::fixture::automation::ensure_ansible;
-use crate::fixture::{plain_machines, shell};
+use crate::fixture::{plain_machines, shell, step};
 use crate::progress::Progress;
 
 const HOSTS: Flag =
     Flag { name: "--hosts", value: Some("N"), help: "how many there are, at most 250 (default: 100)" };
 const NAME: Flag =
     Flag { name: "--name", value: Some("NAME"), help: "name of the test cluster (default: thin-hosts)" };
-pub const FLAGS: &[Flag] = &[HOSTS, NAME, WRITE, BUILD];
+pub const FLAGS: &[Flag] = &[HOSTS, NAME, BUILD];
 
 /// A directory of the machine that is not on an overlay, because the hosts are overlays.
 const PLACE: &str = "/var/lib/containerd/hosts";
 const CONTROL_PLANES: usize = 3;
-/// Ansible needs Python, on the hosts as well.
-const DEBIAN: Debian = Debian { further: &["python3"], ..Debian::USUAL };
-const MODULES: &str = "/usr/local/lib/ansible";
-/// The Ansible commands that are timed as counterparts of ours.
-const ANSIBLE: [(&str, &str); 2] = [
-    ("Ansible: facts of all hosts, 50 at once", "--module-name setup"),
-    ("Ansible: `true` on all hosts, 50 at once", "--module-name command --args true"),
-];
-const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A host with one problem, and the message that `plan` must print for it.
 struct Hostile {
@@ -120,52 +107,24 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let (progress, lab) = (Progress::begin(), open_lab()?);
     let number = arguments.count(HOSTS.name, 100_usize)?.min(250);
     let program = build::chosen(&arguments)?;
-    let rootfs = components::ensure_debian(&lab.dirs().cache, DEBIAN, &mut &progress)?;
+    let rootfs = components::ensure_debian(&lab.dirs().cache, Debian::USUAL, &mut &progress)?;
     let cluster = arguments.text(NAME.name).unwrap_or("thin-hosts").parse()?;
     let (_claim, machines) = plain_machines(&lab, &rootfs, &cluster, &["ground"])?;
     let Some(machine) = machines.first() else { return Err(Error::MissingMachine) };
     machine.copy_in(&program, "/usr/local/bin/kubewright", 0o755)?;
     let stage = Stage { machine, number, progress: &progress };
     stage.make_hosts()?;
-    let mut body = format!(
-        "{number} hosts with nothing but Debian and an SSH server, each with a network namespace and an overlay of its own, on one machine. \
-         `kubewright cluster plan` connects to all of them, looks at them, and tries every connection that the nodes of a cluster with \
-         {CONTROL_PLANES} control-plane nodes and Flannel will need.\n\n| command | time |\n|---|---|\n"
-    );
-    let mut row = |what: &str, took: Duration| {
-        progress.tell(&format!("{what}: {:.1} s", took.as_secs_f64()));
-        let _ = writeln!(body, "| {what} | {:.1} s |", took.as_secs_f64());
-    };
-    let fine: Vec<usize> = (1..=number).collect();
-    row("first `plan`, which copies the program to each host", stage.plan(&fine, &[], 0)?);
-    row("`plan` again", stage.plan(&fine, &[], 0)?);
-    row("`exec` of `true` on all hosts", stage.execute()?);
-    machine.send(&ensure_ansible()?, MODULES)?;
-    for (what, module) in ANSIBLE {
-        row(what, stage.ansible(module)?);
+    stage.describe(&Vec::from_iter(1..=number), &[])?;
+    for what in ["the first `plan`, which copies the program to each host", "`plan` again"] {
+        let told = step(&progress, machine, what, "kubewright cluster plan /root/cluster.yaml 2>&1")?;
+        expect("every host joins", told.matches("join as").count() == number - 1, &told)?;
     }
-    body.push_str(
-        "\nHosts with one problem each. `plan` names it, and writes nothing on hosts in the first part of the table.\n\n| host | `plan` says |\n|---|---|\n",
-    );
+    step(&progress, machine, "`exec` on all hosts", "kubewright cluster exec /root/cluster.yaml -- true")?;
     let mut first = number + 1;
     for hostile in GROUPS {
-        let said = stage.refuse(first, hostile)?;
-        for (offset, Hostile { what, .. }) in hostile.iter().enumerate() {
-            let line = line_of(&said, first + offset).unwrap_or_default().trim();
-            let _ = writeln!(body, "| {what} | `{line}` |");
-        }
+        stage.refuse(first, hostile)?;
         first += hostile.len();
     }
-    body.push_str(
-        "\nA host joins a cluster that has many nodes. These do not exist: a program in the place of `ssh` answers for them at once. So \
-         this is the work of the machine with `kubewright` alone.\n\n| nodes | `cluster apply` |\n|---|---|\n",
-    );
-    for nodes in simulated::NUMBERS {
-        let took = simulated::add_one(machine, nodes)?.as_secs_f64();
-        progress.tell(&format!("one more than {nodes} nodes: {took:.1} s"));
-        let _ = writeln!(body, "| {nodes} | {took:.1} s |");
-    }
-    publish(&arguments, "thin-hosts", "Hosts with only an SSH server", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -220,45 +179,8 @@ impl Stage<'_> {
         Ok(self.machine.write_file("/root/cluster.yaml", text.as_bytes(), 0o600)?)
     }
 
-    /// Plans a cluster of these hosts, and returns how long that took.
-    fn plan(&self, hosts: &[usize], users: &[&str], status: i32) -> Result<Duration, Error> {
-        self.describe(hosts, users)?;
-        let begin = Instant::now();
-        let told = shell(
-            self.machine,
-            &format!("kubewright cluster plan /root/cluster.yaml 2>&1; test $? = {status}"),
-        )?;
-        let took = begin.elapsed();
-        expect("every host joins", told.matches("join as").count() == hosts.len() - 1, &told)?;
-        Ok(took)
-    }
-
-    fn execute(&self) -> Result<Duration, Error> {
-        let begin = Instant::now();
-        shell(self.machine, "kubewright cluster exec /root/cluster.yaml -- true")?;
-        Ok(begin.elapsed())
-    }
-
-    /// Runs an Ansible module on all hosts, and returns how long that took.
-    fn ansible(&self, module: &str) -> Result<Duration, Error> {
-        let hosts = (1..=self.number).map(|host| format!("t{host} ansible_host=10.99.1.{host}\n"));
-        self.machine.write_file("/root/inventory.ini", hosts.collect::<String>().as_bytes(), 0o600)?;
-        let begin = Instant::now();
-        let told = shell(
-            self.machine,
-            &format!(
-                "PYTHONPATH={MODULES} python3 -m ansible adhoc all --inventory /root/inventory.ini --forks 50 --one-line {module}"
-            ),
-        )?;
-        let took = begin.elapsed();
-        let answers =
-            told.lines().filter(|line| line.contains("SUCCESS") || line.contains("CHANGED")).count();
-        expect("every host answers Ansible", answers == self.number, &told)?;
-        Ok(took)
-    }
-
-    /// Plans a cluster with broken hosts, checks the message for each, and returns the output.
-    fn refuse(&self, first: usize, hostile: &[Hostile]) -> Result<String, Error> {
+    /// Plans a cluster with broken hosts, and checks the message for each.
+    fn refuse(&self, first: usize, hostile: &[Hostile]) -> Result<(), Error> {
         let theirs: Vec<usize> = (first..first + hostile.len()).collect();
         let hosts: Vec<usize> = (1..=CONTROL_PLANES).chain(theirs.iter().copied()).collect();
         let users: Vec<&str> = hostile.iter().map(|hostile| hostile.user).collect();
@@ -272,7 +194,7 @@ impl Stage<'_> {
                 shell(self.machine, &format!("test ! -e {PLACE}/t{host}/upper/var/lib/kubewright"))?;
             }
         }
-        Ok(said)
+        Ok(())
     }
 }
 

@@ -15,7 +15,6 @@ use super::kill_campaign::trace::{self, Mutation};
 use super::test::expect;
 use super::{DEFAULT_VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{CampaignReport, WRITE};
 use crate::error::Error;
 use crate::progress::Progress;
 use cases::{FAULTS, Fault};
@@ -33,7 +32,6 @@ pub const FLAGS: &[Flag] = &[
         help: "before the point of no return, kill at recorded changes and at each N-th other mutation (default: 1)",
     },
     Flag { name: "--kills", value: None, help: "only kill upgrades, and leave out the other faults" },
-    WRITE,
     Flag {
         name: "--program",
         value: Some("FILE"),
@@ -42,8 +40,6 @@ pub const FLAGS: &[Flag] = &[
 ];
 
 const FROM: &str = upstream::PREVIOUS;
-/// The report's sentence about what is checked after every fault and kill.
-const ALWAYS: &str = " etcd's revision had not gone back, and no manifest had been missing at any time.";
 /// The exit status that a shell reports for a process killed by SIGKILL.
 const KILLED: i32 = 128 + 9;
 const RECORD: &str = "records/upgrade.jsonl";
@@ -63,45 +59,31 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         None => build::for_this_machine(&["failpoints"])?,
     };
     let make = || Stage::new(&lab, &earlier, &later, &program);
-    let to = &later.version;
     let mut stage = make()?;
-    let mut report = CampaignReport::new(&arguments, "upgrade-faults");
     if !arguments.has("--kills") {
-        let rows =
-            FAULTS.iter().map(|fault| meet(&mut stage, fault, &tell)).collect::<Result<String, _>>()?;
-        let body = format!(
-            "`kubewright upgrade apply {to}` fails on a control-plane node of {from}. Each time the earlier version was healthy again without \
-             help.{ALWAYS}\n\n| fault | the error came after | the earlier version was healthy after another |\n|---|---|---|\n{rows}"
-        );
-        report.add("Upgrades that fail", &body)?;
+        FAULTS.iter().try_for_each(|fault| meet(&mut stage, fault, &tell))?;
     }
 
     let every = arguments.count("--every", 1_usize)?;
     let (trace, recorded_here) = unbroken(&mut stage)?;
-    // The scenario `upgrade-kills` has the switch of each manifest, which a stride would miss.
+    // The scenario `upgrade-killed` has the switch of each manifest, which a stride would miss.
     let is_due = |number: &usize| number.is_multiple_of(every) || recorded_here.contains(number);
     let before = (1..=trace.len()).filter(|number| !is_final(&trace, *number)).filter(is_due);
     drop(stage);
     let mut stage = make()?;
-    let mut body = format!(
-        "`kubewright upgrade apply {to}` is killed with SIGKILL on a control-plane node of {from}. Without help, the control plane was then healthy \
-         with the version named.{ALWAYS}\n\n| killed right before | result |\n|---|---|\n"
-    );
     for number in before {
         let what = describe(&trace, number);
-        body.push_str(&kill(&mut stage, &format!("after:{number}"), &what, End::Earlier, &tell)?);
+        kill(&mut stage, &format!("after:{number}"), &what, End::Earlier, &tell)?;
     }
     // This point is selected by step name, because its number depends on what earlier runs left behind.
     let first = format!("entering:{AFTER_NO_RETURN}");
-    body.push_str(&kill(&mut stage, &first, AFTER_NO_RETURN, End::Later, &tell)?);
+    kill(&mut stage, &first, AFTER_NO_RETURN, End::Later, &tell)?;
     // From here on the cluster runs the later version, and the remaining steps of an upgrade can be repeated.
     let (trace, recorded_there) = unbroken(&mut stage)?;
     for point in recorded_there.into_iter().filter(|number| is_final(&trace, *number)) {
         let what = describe(&trace, point);
-        body.push_str(&kill(&mut stage, &format!("after:{point}"), &what, End::Later, &tell)?);
+        kill(&mut stage, &format!("after:{point}"), &what, End::Later, &tell)?;
     }
-
-    report.add("Upgrades that are killed", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -130,7 +112,7 @@ fn is_final(trace: &[Mutation], number: usize) -> bool {
     last.is_some_and(|last| number > last)
 }
 
-fn meet(stage: &mut Stage<'_>, fault: &Fault, tell: &dyn Fn(&str)) -> Result<String, Error> {
+fn meet(stage: &mut Stage<'_>, fault: &Fault, tell: &dyn Fn(&str)) -> Result<(), Error> {
     let watch = stage.watch()?;
     stage.shell(fault.inject)?;
     let begin = std::time::Instant::now();
@@ -142,7 +124,7 @@ fn meet(stage: &mut Stage<'_>, fault: &Fault, tell: &dyn Fn(&str)) -> Result<Str
     stage.shell(fault.repair)?;
     expect("no manifest was missing", watch.missing().is_empty(), &watch.missing().join(" "))?;
     tell(&format!("{}: an error after {failed:.1} s, the earlier version after {settled:.1} s", fault.name));
-    Ok(format!("| {} | {failed:.1} s | {settled:.1} s |\n", fault.name))
+    Ok(())
 }
 
 /// Describes what a run was about to do after mutation `number`.
@@ -151,13 +133,7 @@ fn describe(trace: &[Mutation], number: usize) -> String {
     next.map(|next| format!("{}: {} {}", next.step, next.kind, next.what)).unwrap_or_default()
 }
 
-fn kill(
-    stage: &mut Stage<'_>,
-    point: &str,
-    what: &str,
-    end: End,
-    tell: &dyn Fn(&str),
-) -> Result<String, Error> {
+fn kill(stage: &mut Stage<'_>, point: &str, what: &str, end: End, tell: &dyn Fn(&str)) -> Result<(), Error> {
     let watch = stage.watch()?;
     let output = stage.upgrade(Some(point), &[])?;
     expect("the upgrade is killed", output.status == KILLED, &output.both())?;
@@ -168,5 +144,5 @@ fn kill(
         End::Later => format!("new version, upgrade finished after {settled:.1} s"),
     };
     tell(&format!("{point}, {what}: {followed}"));
-    Ok(format!("| {what} | {followed} |\n"))
+    Ok(())
 }

@@ -78,8 +78,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let measured =
         pairs::measure(arguments.count("--pairs", 5)?, &mut tell, |arm| stand.upgrade(arm, &mut lines))?;
     let body = render(from, to, &measured);
-    publish(&arguments, "upgrades", "Beside kubeadm", &body)?;
-    Ok(ExitCode::SUCCESS)
+    publish(&arguments, "upgrades", &body, true)
 }
 
 fn render(from: &str, to: &str, pairs: &[Pair]) -> String {

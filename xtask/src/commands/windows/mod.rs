@@ -22,7 +22,6 @@ use dev::machine::ClusterName;
 
 use super::{BUILD, Ground, build, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::Removal;
 use crate::progress::Progress;
@@ -42,7 +41,7 @@ const KILLED_COMMAND: Flag =
 const FROM: Flag =
     Flag { name: "--from", value: Some("N"), help: "kill first after the Nth change (default: 1)" };
 const KEEP: Flag = Flag { name: "--keep", value: None, help: "keep the cluster and the files of Wine" };
-pub const FLAGS: &[Flag] = &[EVERY, FROM, KILLED_COMMAND, KEEP, WRITE, BUILD, WINDOWS_BUILD];
+pub const FLAGS: &[Flag] = &[EVERY, FROM, KILLED_COMMAND, KEEP, BUILD, WINDOWS_BUILD];
 
 /// What compiles and runs programs for Windows.
 const WINE: &[Package] = &[
@@ -75,8 +74,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if parts.contains(&"releases") {
         releases::run(&open_lab()?, &build::chosen(&arguments)?, &progress, &mut story)?;
     }
-    let body = format!("| what happens | result |\n|---|---|\n{}", story.rows());
-    publish(&arguments, "windows", "The program for Windows, under Wine", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

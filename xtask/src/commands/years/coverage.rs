@@ -1,38 +1,22 @@
-//! The pairs of operations that have passed in any run, and the choice of a step that adds to them.
+//! The pairs of operations that a life has passed, and the choice of a step that adds to them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 
 use dev::random::Random;
-use serde::{Deserialize, Serialize};
 
 use super::model::Model;
 use super::rules::{Operation, Rules, split};
-use crate::documents::{in_tree, read_toml, write_toml};
-use crate::error::Error;
 
-const PATH: &str = "tests/years/covered.toml";
 /// How much more likely each new pair makes an operation.
 const WEIGHT_OF_A_PAIR: usize = 3;
 /// More new pairs than these add no weight, or long lives would consist of milestones.
 const MOST_PAIRS: usize = 5;
 
 /// For each operation, those that came directly before it. For a milestone, also those that had taken effect earlier.
-#[derive(Default, Deserialize, Serialize)]
+#[derive(Default)]
 pub struct Coverage(BTreeMap<String, BTreeSet<String>>);
 
 impl Coverage {
-    /// Changes or reads the stored coverage, which all lives share.
-    pub fn with<T>(work: impl FnOnce(&mut Self) -> T) -> Result<T, Error> {
-        let path = in_tree(PATH);
-        let failed = |source| Error::File { path: path.clone(), source };
-        let lock = File::options().create(true).append(true).open(&path).map_err(failed)?;
-        lock.lock().map_err(failed)?;
-        let mut coverage = read_toml(&path)?;
-        let result = work(&mut coverage);
-        write_toml(&path, &coverage).map(|()| result)
-    }
-
     /// Notes that a step has passed on this model.
     pub fn add(&mut self, model: &Model, step: &str, row: &Operation) {
         self.0.entry(split(step).0.to_owned()).or_default().extend(predecessors(model, row));
@@ -51,19 +35,6 @@ impl Coverage {
         let lots: Vec<_> = lots.collect();
         let steps = lots.get(random.below(lots.len()))?;
         steps.get(random.below(steps.len())).cloned()
-    }
-
-    /// A few lines for the report.
-    pub fn summary(&self, rules: &Rules) -> String {
-        let pairs: usize = self.0.values().map(BTreeSet::len).sum();
-        let milestones = rules.operations.iter().filter(|(_, row)| row.milestone).map(|(name, _)| {
-            let is_missing = |it: &&str| !self.0.get(name).is_some_and(|seen| seen.contains(*it));
-            let missing: Vec<_> = rules.operations.keys().map(String::as_str).filter(is_missing).collect();
-            format!("- Not yet before `{name}` ({}): {}", missing.len(), missing.join(", "))
-        });
-        let (passed, all, milestones) =
-            (self.0.len(), rules.operations.len(), milestones.collect::<Vec<_>>().join("\n"));
-        format!("In all runs, {passed} of {all} operations have passed, in {pairs} pairs.\n\n{milestones}")
     }
 }
 

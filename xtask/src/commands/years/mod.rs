@@ -18,7 +18,6 @@ use self::model::Model;
 use self::rules::{Rules, Shape};
 use super::{BUILD, KEEP, VERBOSE, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{WRITE, publish};
 use crate::documents::{read_toml, write_toml};
 use crate::error::{Error, report};
 use crate::fixture::{Fixture, Supplies};
@@ -43,10 +42,7 @@ const WITHOUT: Flag =
     Flag { name: "--without", value: Some("OPERATIONS"), help: "never choose these, separated by commas" };
 const RESUME: Flag =
     Flag { name: "--resume", value: None, help: "go on with the kept cluster of the same kind and seed" };
-const NO_COVERAGE: Flag =
-    Flag { name: "--no-coverage", value: None, help: "note no pairs, as for a program of other sources" };
-pub const FLAGS: &[Flag] =
-    &[WRITE, SEED, STEPS, MINUTES, REPLAY, WITHOUT, KEEP, RESUME, NO_COVERAGE, VERBOSE, BUILD];
+pub const FLAGS: &[Flag] = &[SEED, STEPS, MINUTES, REPLAY, WITHOUT, KEEP, RESUME, VERBOSE, BUILD];
 
 /// What all lives of a run share.
 struct Run<'a> {
@@ -56,13 +52,6 @@ struct Run<'a> {
     progress: Progress,
     random_steps: usize,
     time: Duration,
-}
-
-/// The steps of a life that have passed.
-#[derive(Default)]
-struct Tally {
-    succeeded: usize,
-    refused: usize,
 }
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -88,19 +77,12 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     };
     let lives = shapes.into_iter().zip(seeds).map(|((kind, shape), seed)| {
         Job::new(shape.needs.control_planes(), move || {
-            let mut tally = Tally::default();
-            let passed = run.live(kind, shape, seed, &mut tally).inspect_err(report).is_ok();
-            let verdict = if passed { "passed" } else { "FAILED" };
-            (format!("| {kind} | {seed} | {} | {} | {verdict} |\n", tally.succeeded, tally.refused), passed)
+            let passed = run.live(kind, shape, seed).inspect_err(report).is_ok();
+            println!("{}: {kind} with the seed {seed}", if passed { "passed" } else { "failed" });
+            passed
         })
     });
-    let (rows, passed): (String, Vec<bool>) = jobs::run(lives.collect()).into_iter().unzip();
-    let all_rules = Rules::read()?;
-    let summary = Coverage::with(|coverage| coverage.summary(&all_rules))?;
-    let body = format!(
-        "| cluster | seed | steps that succeeded | were refused | verdict |\n|---|---|---|---|---|\n{rows}\n{summary}"
-    );
-    publish(&arguments, "years", "Years", &body)?;
+    let passed = jobs::run(lives.collect());
     Ok(if passed.contains(&false) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
@@ -109,7 +91,7 @@ fn replayed(arguments: &Arguments) -> VecDeque<String> {
 }
 
 impl Run<'_> {
-    fn live(&self, kind: &str, shape: &Shape, seed: u32, tally: &mut Tally) -> Result<(), Error> {
+    fn live(&self, kind: &str, shape: &Shape, seed: u32) -> Result<(), Error> {
         let (name, rules) = (format!("years-{kind}-{seed}"), self.rules);
         let kept = default_state_dir().join(&name).with_extension("toml");
         let mut life = if self.arguments.has(RESUME.name) {
@@ -125,7 +107,7 @@ impl Run<'_> {
             life
         };
         let mut tried = life.model.steps.clone();
-        let Err(error) = self.walk(&name, &mut life, seed, &mut tried, tally) else { return Ok(()) };
+        let Err(error) = self.walk(&name, &mut life, seed, &mut tried) else { return Ok(()) };
         if self.arguments.has(KEEP.name) {
             write_toml(&kept, &life.model)?;
             life.fixture.keep();
@@ -138,23 +120,17 @@ impl Run<'_> {
     }
 
     /// Takes the replayed steps, random ones, and an ending, up to the first failure.
-    fn walk(
-        &self,
-        name: &str,
-        life: &mut Life<'_>,
-        seed: u32,
-        tried: &mut Vec<String>,
-        tally: &mut Tally,
-    ) -> Result<(), Error> {
+    fn walk(&self, name: &str, life: &mut Life<'_>, seed: u32, tried: &mut Vec<String>) -> Result<(), Error> {
         let (begin, mut random, mut due) =
             (Instant::now(), Random::new(seed.into()), replayed(self.arguments));
+        let mut coverage = Coverage::default();
         let end = tried.len() + due.len() + self.random_steps;
         if tried.is_empty() || due.is_empty() {
             life.check()?;
         }
         loop {
             if due.is_empty() && tried.len() < end && begin.elapsed() < self.time {
-                due = self.choose(&life.model, &mut random)?;
+                due = self.choose(&coverage, &life.model, &mut random)?;
             }
             if due.is_empty() {
                 let endings = life.model.endings(self.rules);
@@ -171,10 +147,7 @@ impl Run<'_> {
                 self.progress.tell(&said);
             }
             life.check()?;
-            if !self.arguments.has(NO_COVERAGE.name) {
-                Coverage::with(|coverage| coverage.add(&before, &step, row))?;
-            }
-            *(if is_refused { &mut tally.refused } else { &mut tally.succeeded }) += 1;
+            coverage.add(&before, &step, row);
             if row.ending {
                 return Ok(());
             }
@@ -182,8 +155,13 @@ impl Run<'_> {
     }
 
     /// A random step. If it must be refused, it is followed by what the refusal advises, and by itself again.
-    fn choose(&self, model: &Model, random: &mut Random) -> Result<VecDeque<String>, Error> {
-        let Some(chosen) = Coverage::with(|coverage| coverage.choose(model, self.rules, random))? else {
+    fn choose(
+        &self,
+        coverage: &Coverage,
+        model: &Model,
+        random: &mut Random,
+    ) -> Result<VecDeque<String>, Error> {
+        let Some(chosen) = coverage.choose(model, self.rules, random) else {
             return Ok(VecDeque::new());
         };
         let obstacles = model.obstacles(self.rules.operation(&chosen)?);

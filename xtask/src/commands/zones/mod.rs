@@ -69,8 +69,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         drop(cluster);
         walk::walk(&program, &ensure_bundle(&program, &set.version, &[])?, &progress)?;
     }
-    publish(&arguments, "zones", "Loss of a zone", &body)?;
-    Ok(ExitCode::SUCCESS)
+    publish(&arguments, "zones", &body, true)
 }
 
 /// The machines of a zone: a control-plane node and a worker.
