@@ -73,13 +73,9 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("10 min for each of ten readers")
         .takes("[configuration | corefile | der | discovery | documents | kubeconfig | patches | pem | snapshot | token]...")
         .example("pem --seconds 60"),
-    Command::campaign("etcd", etcd::FLAGS, etcd::run)
-        .about("killed restores resume; snapshots beside `etcdctl`")
-        .takes("[pace | kills]...")
-        .example("kills --every 10"),
-    Command::campaign("cluster-three-hosts", cluster_file::three_hosts::FLAGS, cluster_file::three_hosts::run)
-        .about("three addresses and a bundle become a highly available cluster; then each host loses power")
-        .time("6 min"),
+    Command::campaign("killed-restores", killed_restores::FLAGS, killed_restores::run)
+        .about("`etcd restore` resumes after a kill at each change, and a killed save leaves no snapshot")
+        .example("--every 10"),
     Command::campaign("cluster-changes", cluster_file::changes::FLAGS, cluster_file::changes::run)
         .about("every field of the file changes while its cluster runs")
         .time("15 min"),
@@ -122,14 +118,12 @@ pub const CAMPAIGNS: &[Command] = &[
         .takes("[single/ | pair/ | healthy/ | WORDS OF A NAME]...")
         .example("single/ --keep"),
     Command::campaign("downloads", downloads::FLAGS, downloads::run)
-        .about("the README's lines, a bundle and `dev up` work with servers that play the official ones")
+        .about("the README's lines, a bundle and `dev up` work with servers that play the official ones; the bundle needs no network")
         .time("12 min"),
     Command::campaign("bare-host", downloads::bare_host::FLAGS, downloads::bare_host::run)
         .about("the time from a bare host to a Ready node behind a slow link, beside `curl` and kubeadm")
         .results("From a bare host")
         .time("15 min"),
-    Command::campaign("offline", offline::FLAGS, offline::run)
-        .about("plain Debian becomes a node from a bundle without a network, and is restored"),
     Command::campaign("installation", installation::FLAGS, installation::run)
         .about("packages make plain Debian and a machine with `rpm` a cluster, and are removed; so do builds from a git URL and by the README")
         .takes("[debian-12 | debian-11 | rpm | git | clone]...")

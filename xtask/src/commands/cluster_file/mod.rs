@@ -3,7 +3,6 @@
 pub mod changes;
 pub mod kills;
 pub mod neighbours;
-pub mod three_hosts;
 pub mod trial;
 pub mod upgrade;
 

@@ -4,6 +4,7 @@
 //! servers. Like the real ones, it is sometimes busy, and keeps signatures in a different place than images.
 
 pub mod bare_host;
+mod offline;
 mod readme;
 
 use std::fs;
@@ -21,7 +22,7 @@ use super::build::Target;
 use super::go_tool::GoTool;
 use super::packages::answer;
 use super::test::expect;
-use super::{BUILD, Ground, build, offline};
+use super::{BUILD, Ground, build};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
 

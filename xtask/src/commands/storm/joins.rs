@@ -3,8 +3,7 @@
 use dev::cluster::KUBEWRIGHT;
 use serde_json::Value;
 
-use super::profile::Profile;
-use super::stand::{HEARTBEAT, Stand, median};
+use super::stand::{HEARTBEAT, STEP_TIMEOUT, Stand, median};
 use crate::documents::results::MISSED;
 use crate::error::Error;
 
@@ -29,13 +28,13 @@ pub fn compare(stand: &mut Stand<'_>, settings: &str, nodes: u32, rounds: u32) -
                 "--yes",
                 "--output=json",
             ];
-            let (output, profile) = Profile::of(stand, &command)?;
+            let output = stand.simulator.command(&command).timeout(STEP_TIMEOUT).run()?.text();
             let last: Value = output.lines().last().and_then(|line| line.parse().ok()).unwrap_or_default();
             let report = &last["report"];
             let seconds = report["seconds"].as_f64().unwrap_or(f64::INFINITY);
             let error = [&report["failed"][0], &report["error"]].into_iter().find(|error| !error.is_null());
             let seen = format!(
-                "{} joined in {seconds:.1} s{}; {profile}",
+                "{} joined in {seconds:.1} s{}",
                 report["joined"],
                 error.map_or(String::new(), |e| format!("; {e}"))
             );

@@ -3,7 +3,6 @@
 //! The simulator runs in the machine `w1`, which is not a node. Simulated nodes claim no address.
 
 mod joins;
-mod profile;
 mod sizes;
 mod stand;
 

@@ -18,7 +18,7 @@ use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
-use round::{Maker, Stand};
+use round::Stand;
 
 const FROM: &str = upstream::PREVIOUS;
 
@@ -31,12 +31,6 @@ pub const FLAGS: &[Flag] = &[
     Flag { name: "--to", value: Some("VERSION"), help: "the one that is wanted (default: the newest)" },
     Flag { name: "--pairs", value: Some("N"), help: "upgrades by each program (default: 5)" },
     Flag { name: "--workers", value: Some("N"), help: "number of workers (default: 2)" },
-    Flag { name: "--ours", value: None, help: "let this program make the clusters, instead of kubeadm" },
-    Flag {
-        name: "--bundle",
-        value: Some("FILE"),
-        help: "with `ours`: empty nodes one after the other, and give them the programs of a bundle",
-    },
     WRITE,
     BUILD,
 ];
@@ -66,8 +60,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         program: &program,
         workers: arguments.number("--workers", 2)?,
         outcome: RefCell::default(),
-        bundle: arguments.text("--bundle").map(Into::into),
-        maker: if arguments.has("--ours") { Maker::Ours } else { Maker::Reference },
     };
     if let Some((_, arm)) = alone {
         let sample = stand.upgrade(arm, &mut tell)?;

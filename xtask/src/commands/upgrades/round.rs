@@ -1,15 +1,14 @@
 //! One upgrade round: creates a cluster of the earlier release, upgrades it to the later one, and checks the result.
 
 use std::cell::RefCell;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, KUBEWRIGHT, Kubeadm, Role};
+use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm, Role};
 use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine};
 
 use super::outcome::Outcome;
-use super::settled::Settled;
 use crate::commands::bench::floor;
 use crate::commands::bench::pairs::{Arm, Sample};
 use crate::commands::expect;
@@ -24,15 +23,6 @@ const KUBELET: &str = "/usr/bin/kubelet";
 /// These machines have cgroup v1, which kubeadm rejects.
 const IGNORED: &str = "--ignore-preflight-errors=SystemVerification";
 
-/// The program that creates the clusters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Maker {
-    /// The kubeadm of the earlier release.
-    Reference,
-    /// Kubewright.
-    Ours,
-}
-
 /// The setup that all rounds share.
 pub struct Stand<'a> {
     pub lab: &'a Lab,
@@ -40,9 +30,6 @@ pub struct Stand<'a> {
     pub later: &'a ComponentSet,
     pub program: &'a Path,
     pub workers: u8,
-    pub maker: Maker,
-    /// If set, workers are drained one at a time and get their binaries from this bundle instead of by a manual copy.
-    pub bundle: Option<PathBuf>,
     /// The state that the first upgrade left.
     pub outcome: RefCell<Outcome>,
 }
@@ -53,13 +40,7 @@ impl Stand<'_> {
         let spec = ClusterSpec {
             workers: self.workers,
             further_images: self.later.images.clone(),
-            ..ClusterSpec::new(
-                CLUSTER.parse()?,
-                match self.maker {
-                    Maker::Reference => Kubeadm::Reference,
-                    Maker::Ours => Kubeadm::Program(self.program.to_owned()),
-                },
-            )
+            ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Reference)
         };
         let cluster = prepared_machines(self.lab, self.earlier, &spec)?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
@@ -88,38 +69,17 @@ impl Stand<'_> {
         let mut sample = Sample::new();
         sample.insert("plan".into(), timed(first, &["upgrade", "plan", version, IGNORED])?);
         sample.insert("apply".into(), timed(first, &["upgrade", "apply", version, "--yes", IGNORED])?);
-        let mut settled = None;
-        if let Some(bundle) = &self.bundle {
-            sample.insert("control plane".into(), self.replace_programs(first, bundle)?);
-            settled = Some(Settled::observe(first)?);
-        }
         for worker in cluster.machines_of(Role::Worker) {
-            let took = match &self.bundle {
-                Some(bundle) => self.replace_programs(worker, bundle)?,
-                None => timed(worker, &["upgrade", "node", IGNORED])?,
-            };
-            sample.insert("node".into(), took);
+            sample.insert("node".into(), timed(worker, &["upgrade", "node", IGNORED])?);
         }
-        for machine in cluster.machines().iter().filter(|_| self.bundle.is_none()) {
+        for machine in cluster.machines() {
             machine.copy_in(&self.later.kubelet, KUBELET, 0o755)?;
             machine.command(&["systemctl", "restart", "kubelet"]).succeed()?;
         }
         self.wait_for_version(cluster)?;
         cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
-        settled.map_or(Ok(()), |settled| settled.check())?;
         sample.insert("outage".into(), client.end(cluster)?.outage.as_secs_f64());
         Ok(sample)
-    }
-
-    /// Drains a node, replaces its binaries and uncordons it, all with one command.
-    fn replace_programs(&self, node: &Machine, bundle: &Path) -> Result<f64, Error> {
-        const BUNDLE: &str = "/root/node.bundle";
-        node.copy_in(bundle, BUNDLE, 0o600)?;
-        node.copy_in(self.program, KUBEWRIGHT, 0o755)?;
-        let begin = Instant::now();
-        let command = [KUBEWRIGHT, "upgrade", "node", "--drain", "--bundle", BUNDLE, IGNORED];
-        node.command(&command).timeout(STEP_TIMEOUT).succeed()?;
-        Ok(begin.elapsed().as_secs_f64())
     }
 
     /// Waits until every kubelet reports the later version and is Ready.

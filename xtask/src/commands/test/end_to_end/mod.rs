@@ -15,7 +15,6 @@ mod diagnosed;
 mod discovery;
 mod edited;
 mod encryption;
-mod expired;
 mod external_ca;
 mod external_etcd;
 mod init_phases;
@@ -101,8 +100,7 @@ impl EndToEnd<'_> {
     }
 
     fn wants_any(&self, arm: &str, series: &Series) -> bool {
-        (self.only.is_some() || !series.only_if_named)
-            && series.all().any(|scenario| self.wants(arm, scenario))
+        series.all().any(|scenario| self.wants(arm, scenario))
     }
 
     fn wants(&self, arm: &str, scenario: &Scenario) -> bool {

@@ -4,7 +4,7 @@ use dev::cluster::IpFamilies;
 
 use super::stage::Stage;
 use super::{
-    again, certificates, cgroup_driver, control_planes, diagnosed, discovery, edited, encryption, expired,
+    again, certificates, cgroup_driver, control_planes, diagnosed, discovery, edited, encryption,
     external_ca, external_etcd, init_phases, join_phases, moved, named_by_hand, ordinary, outlived, patches,
     printed, restarted, secrets, serving, shared_certificates, unattended, windows_nodes,
 };
@@ -15,8 +15,6 @@ pub struct Series {
     pub control_planes: u8,
     pub workers: u8,
     pub families: IpFamilies,
-    /// The series takes so long that it runs only when one of its scenarios is requested by name.
-    pub only_if_named: bool,
     /// Creates the cluster that the other scenarios need.
     pub founding: Scenario,
     /// The remaining scenarios. None may depend on something that an earlier one breaks.
@@ -55,7 +53,6 @@ pub const SERIES: &[Series] = &[
         control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv4,
-        only_if_named: false,
         founding: compared("cluster", ordinary::cluster),
         others: &[
             scenario("network", ordinary::network),
@@ -81,7 +78,6 @@ pub const SERIES: &[Series] = &[
         control_planes: 3,
         workers: 2,
         families: IpFamilies::Ipv4,
-        only_if_named: false,
         founding: compared("control-plane-join", control_planes::join),
         others: &[
             scenario("control-plane-leave", control_planes::leave),
@@ -98,7 +94,6 @@ pub const SERIES: &[Series] = &[
         control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv4,
-        only_if_named: false,
         founding: compared("external-ca", external_ca::without_keys),
         others: &[
             scenario("external-ca-signer", external_ca::signer),
@@ -108,17 +103,8 @@ pub const SERIES: &[Series] = &[
     },
     Series {
         control_planes: 1,
-        workers: 0,
-        families: IpFamilies::Ipv4,
-        only_if_named: true,
-        founding: scenario("expired-certificates", expired::renewed),
-        others: &[],
-    },
-    Series {
-        control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv4,
-        only_if_named: false,
         founding: scenario("manifests-edited-before", edited::manifests),
         others: &[
             scenario("machines-restarted", restarted::machines),
@@ -134,7 +120,6 @@ pub const SERIES: &[Series] = &[
         control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv4,
-        only_if_named: false,
         founding: scenario("authority-below-a-root", moved::below_a_root),
         others: &[scenario("endpoint-moved", moved::to_a_balancer)],
     },
@@ -142,7 +127,6 @@ pub const SERIES: &[Series] = &[
         control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv4,
-        only_if_named: false,
         founding: scenario("kubelet-certificate-outlived", outlived::kubelet_certificate),
         others: &[],
     },
@@ -150,7 +134,6 @@ pub const SERIES: &[Series] = &[
         control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv4,
-        only_if_named: false,
         founding: compared("ecdsa-p384", encryption::ecdsa_p384),
         others: &[scenario("patches", patches::applied), scenario("cgroup-driver", cgroup_driver::migrated)],
     },
@@ -158,7 +141,6 @@ pub const SERIES: &[Series] = &[
         control_planes: 1,
         workers: 1,
         families: IpFamilies::DualStack,
-        only_if_named: false,
         founding: compared("external-etcd", external_etcd::on_another_machine),
         others: &[scenario("dual-stack", ordinary::network)],
     },
@@ -166,7 +148,6 @@ pub const SERIES: &[Series] = &[
         control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv6,
-        only_if_named: false,
         founding: compared("ipv6", ordinary::cluster_with_network),
         others: &[],
     },

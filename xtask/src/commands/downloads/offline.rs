@@ -1,21 +1,16 @@
-//! `cargo xtask campaign offline`: a plain Debian machine becomes a node from one bundle, without a network, and is then restored.
+//! A plain Debian machine becomes a node from one bundle, without a network, and is then restored.
 
 use std::path::Path;
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use dev::cluster::kubeadm_config::PATH;
 use dev::components::ComponentSet;
 use dev::machine::Lab;
 
-use super::test::expect;
-use super::{BUILD, Ground, build};
-use crate::arguments::{Arguments, Flag};
+use crate::commands::expect;
 use crate::error::Error;
-use crate::fixture::{ensure_bundle, host, init_config, plain_machines};
+use crate::fixture::{host, init_config, plain_machines};
 use crate::progress::Progress;
-
-pub const FLAGS: &[Flag] = &[BUILD];
 
 const BUNDLE: &str = "/root/node.bundle";
 /// Extracts the program from the bundle. `node prepare` later installs it in `PATH`.
@@ -29,15 +24,6 @@ const WATCH: &str = "nft add table inet watch && nft add chain inet watch out '{
 const ASKED: &str = "nft list table inet watch | sed -n 's/.*counter packets \\([0-9]*\\).*/\\1/p'; nft delete table inet watch";
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl wait --for=condition=Ready node --all --timeout=300s && \
     kubectl --namespace kube-system wait --for=condition=Ready pod --all --timeout=300s";
-
-pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
-    let program = build::chosen(&arguments)?;
-    let bundle = ensure_bundle(&program, &set.version, &[])?;
-    become_node(&lab, &set, &bundle, &progress)?;
-
-    Ok(ExitCode::SUCCESS)
-}
 
 /// Turns a plain machine into a node from a bundle, and restores it.
 pub fn become_node(lab: &Lab, set: &ComponentSet, bundle: &Path, progress: &Progress) -> Result<(), Error> {
