@@ -11,12 +11,12 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("20 to 40 min")
         .takes("[size | start-up | migrate | images | token | expiration | certs | certs-ecdsa | init | early-join | join | control-plane-join]...")
         .example("size start-up init --pairs 3"),
-    Command::campaign("releases", test::releases::FLAGS, test::releases::run)
+    Command::campaign("kubeadm-releases", test::releases::FLAGS, test::releases::run)
         .about("Kubewright as each kubeadm release, beside that release, with clusters of each")
         .time("70 min")
         .takes("[VERSION]...")
         .example("v1.36"),
-    Command::campaign("upgrades", upgrades::FLAGS, upgrades::run)
+    Command::campaign("upgrade-times", upgrade_times::FLAGS, upgrade_times::run)
         .about("clusters upgraded by kubeadm and Kubewright in turn, while a client writes")
         .results("Upgrades")
         .takes("[ours | reference]")
@@ -34,16 +34,16 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("at most 150 min")
         .takes("[in-use | in-use-three | in-use-file | cloud-images | guide-backup | takeover | downloads | installation]...")
         .example("--program target/packages/stage/kubewright"),
-    Command::campaign("years", years::FLAGS, years::run)
+    Command::campaign("random-lives", random_lives::FLAGS, random_lives::run)
         .about("clusters live through random operations, edits and faults, and a model checks them after each step")
         .time("at most 40 min for each cluster")
         .takes("[external | old | single | two | three]...")
         .example("single --replay snapshot:a,encrypt,restore:a"),
-    Command::campaign("joins", joins::FLAGS, joins::run)
+    Command::campaign("concurrent-joins", concurrent_joins::FLAGS, concurrent_joins::run)
         .about("four control-plane nodes join at once, 20 times, and one of them is killed")
         .time("35 min")
         .example("--rounds 5"),
-    Command::campaign("endpoints", endpoints::FLAGS, endpoints::run)
+    Command::campaign("endpoint-failover", endpoint_failover::FLAGS, endpoint_failover::run)
         .about("one control-plane node becomes three while a client writes; then each loses power, or hangs; with both kinds of endpoint")
         .results("High availability")
         .takes("[proxy | virtual]...")
@@ -57,13 +57,13 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("20 min for `rotation`")
         .takes("[rotation | aborts | kills]...")
         .example("kills --control-planes 1"),
-    Command::campaign("storm", storm::FLAGS, storm::run)
+    Command::campaign("large-clusters", large_clusters::FLAGS, large_clusters::run)
         .about("1000 simulated nodes join at once, beside kubeadm's sequence; `join`, `status` and others with that many nodes")
         .results("Large clusters")
         .time("40 min")
         .takes("[defaults | tuned | sizes]...")
         .example("tuned --nodes 300 --rounds 1"),
-    Command::campaign("kill", kill_campaign::FLAGS, kill_campaign::run)
+    Command::campaign("killed-commands", killed_commands::FLAGS, killed_commands::run)
         .about("a killed command resumes, or is undone")
         .time("`init` 60 min, `join` 5 min")
         .takes("[init | join | control-plane-join | renew]")
@@ -76,16 +76,16 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("killed-restores", killed_restores::FLAGS, killed_restores::run)
         .about("`etcd restore` resumes after a kill at each change, and a killed save leaves no snapshot")
         .example("--every 10"),
-    Command::campaign("cluster-changes", cluster_file::changes::FLAGS, cluster_file::changes::run)
+    Command::campaign("cluster-file-changes", cluster_file::changes::FLAGS, cluster_file::changes::run)
         .about("every field of the file changes while its cluster runs")
         .time("15 min"),
-    Command::campaign("cluster-kills", cluster_file::kills::FLAGS, cluster_file::kills::run)
+    Command::campaign("killed-applies", cluster_file::killed_applies::FLAGS, cluster_file::killed_applies::run)
         .about("`cluster apply` is killed at each question that it asks a host, and loses connections")
         .time("20 min"),
-    Command::campaign("cluster-neighbours", cluster_file::neighbours::FLAGS, cluster_file::neighbours::run)
+    Command::campaign("separate-clusters", cluster_file::separate_clusters::FLAGS, cluster_file::separate_clusters::run)
         .about("commands for one cluster leave another one alone that shares its provider, network and keys")
         .time("6 min"),
-    Command::campaign("cluster-upgrade", cluster_file::upgrade::FLAGS, cluster_file::upgrade::run)
+    Command::campaign("multi-version-upgrade", cluster_file::multi_version_upgrade::FLAGS, cluster_file::multi_version_upgrade::run)
         .about("`cluster apply` upgrades over several minor versions while a client writes")
         .time("30 min")
         .example("--releases v1.36.8,v1.37.3"),
@@ -95,7 +95,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("30 min")
         .takes("[helm-4 | helm-3 | benchmark | ADD-ON | PART/ADD-ON]...")
         .example("helm-4/traefik --keep"),
-    Command::campaign("zones", zones::FLAGS, zones::run)
+    Command::campaign("zone-loss", zone_loss::FLAGS, zone_loss::run)
         .about("each of three zones is cut off while a client writes")
         .results("Zones")
         .time("15 min")
@@ -103,7 +103,7 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("cloud-modules", cloud_modules::FLAGS, cloud_modules::run)
         .about("the provider for OpenTofu resumes and refuses with a user's own module; the module for GCE is planned with mocked resources")
         .time("1 min"),
-    Command::campaign("thin-hosts", thin_hosts::FLAGS, thin_hosts::run)
+    Command::campaign("many-hosts", many_hosts::FLAGS, many_hosts::run)
         .about("`cluster plan` on a hundred hosts with only an SSH server, some of them hostile")
         .time("2 min")
         .example("--hosts 20"),
@@ -128,11 +128,11 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("packages make plain Debian and a machine with `rpm` a cluster, and are removed; so do builds from a git URL and by the README")
         .takes("[debian-12 | debian-11 | rpm | git | clone]...")
         .example("debian-12"),
-    Command::campaign("families", families::FLAGS, families::run)
+    Command::campaign("distributions", distributions::FLAGS, distributions::run)
         .about("machines with apt, with dnf and with a read-only `/usr` become nodes, and are restored")
         .takes("[debian | redhat | image]...")
         .example("redhat"),
-    Command::campaign("runtimes", runtimes::FLAGS, runtimes::run)
+    Command::campaign("existing-runtimes", existing_runtimes::FLAGS, existing_runtimes::run)
         .about("machines that have a container runtime already become nodes that use it")
         .takes("[containerd | image | docker | second | cri-o | cri-dockerd]...")
         .example("containerd docker")
@@ -141,18 +141,18 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("manifests and records survive power loss")
         .time("1 min")
         .example("--cuts 10"),
-    Command::campaign("whole-machines", whole_machines::FLAGS, whole_machines::run)
+    Command::campaign("virtual-machines", whole_machines::FLAGS, whole_machines::run)
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
         .time("7 min for `short`, 90 min for `life`")
         .takes("[short | node | life | packages | certificates | selinux | permissive | guarded | patches | limits | conformance | arm64 | dev-up]...")
         .example("node --suite trixie"),
-    Command::campaign("machines-check", machines_check::FLAGS, machines_check::run)
+    Command::campaign("machine-guarantees", machines_check::FLAGS, machines_check::run)
         .about("test machines do what they promise")
         .example("--virtual trixie"),
-    Command::campaign("machines", machines_campaign::FLAGS, machines_campaign::run)
+    Command::campaign("machine-cleanup", machines_campaign::FLAGS, machines_campaign::run)
         .about("a killed `up` leaves nothing behind after `down`; it compares the whole host, so run nothing beside it")
         .example("--kills 4"),
-    Command::campaign("emulated", emulated::FLAGS, emulated::run)
+    Command::campaign("arm-32-bit", arm_32_bit::FLAGS, arm_32_bit::run)
         .about("unit tests pass on an emulated 32-bit processor"),
     Command::campaign("windows", windows::FLAGS, windows::run)
         .about("under Wine, the program for Windows prepares a machine, joins a real cluster, is upgraded, and is killed at every change")

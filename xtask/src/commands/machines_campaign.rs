@@ -1,4 +1,4 @@
-//! `cargo xtask campaign machines`: proves that a killed `up` leaves nothing behind that `down` does not remove.
+//! `cargo xtask campaign machine-cleanup`: proves that a killed `up` leaves nothing behind that `down` does not remove.
 
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};

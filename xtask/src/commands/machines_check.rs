@@ -1,4 +1,4 @@
-//! `cargo xtask campaign machines-check`: checks that the test machines keep the guarantees in `dev::machine::promises`.
+//! `cargo xtask campaign machine-guarantees`: checks that the test machines keep the guarantees in `dev::machine::promises`.
 
 use std::process::ExitCode;
 

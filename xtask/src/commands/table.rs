@@ -11,7 +11,7 @@ pub const COMMANDS: &[Command] = &[
     Command::typed("campaign", campaigns::run)
         .about("measure, or try faults; without a name, list all campaigns")
         .takes("[NAME]")
-        .example("joins --help"),
+        .example("concurrent-joins --help"),
     Command::typed("up", through::run)
         .about("create a cluster on this machine, or resume an interrupted run")
         .takes("[CLUSTER] [--control-planes N] [--workers N] [--kubernetes-version VERSION] ...")
@@ -92,9 +92,9 @@ mod tests {
 
     #[test]
     fn campaigns_and_commands_have_their_own_names() {
-        check("campaign joins --help", true);
-        check("joins --help", false);
-        check("help campaign joins", true);
+        check("campaign concurrent-joins --help", true);
+        check("concurrent-joins --help", false);
+        check("help campaign concurrent-joins", true);
         check("campaign test --help", false);
         check("tests --help", false);
     }
@@ -104,6 +104,6 @@ mod tests {
         for line in ["", "help", "-h", "help help", "campaign", "campaign help", "help campaign --help"] {
             check(line, true);
         }
-        assert!(!overview().contains("joins"), "campaigns have a list of their own");
+        assert!(!overview().contains("concurrent-joins"), "campaigns have a list of their own");
     }
 }

@@ -9,9 +9,9 @@ use crate::error::Error;
 const README: &str = "README.md";
 /// The README's table: the campaign, the row of its report, the README's name for it, and the unit.
 const HEADLINES: [[&str; 4]; 5] = [
-    ["upgrades", "`upgrade apply`, to exit", "`upgrade apply`", "s"],
+    ["upgrade-times", "`upgrade apply`, to exit", "`upgrade apply`", "s"],
     [
-        "upgrades",
+        "upgrade-times",
         "longest time without an acknowledged write",
         "longest time without a successful write during an upgrade",
         "s",

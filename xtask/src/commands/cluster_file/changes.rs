@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-changes`: changes every field of the cluster file while the cluster runs.
+//! `cargo xtask campaign cluster-file-changes`: changes every field of the cluster file while the cluster runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

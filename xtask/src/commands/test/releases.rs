@@ -1,4 +1,4 @@
-//! `cargo xtask campaign releases`: runs the program as the kubeadm of each release, and compares it with the real one.
+//! `cargo xtask campaign kubeadm-releases`: runs the program as the kubeadm of each release, and compares it with the real one.
 
 use std::fs;
 use std::path::{Path, PathBuf};

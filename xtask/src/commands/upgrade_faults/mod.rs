@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use dev::components;
 
 use super::build;
-use super::kill_campaign::trace::{self, Mutation};
+use super::killed_commands::trace::{self, Mutation};
 use super::test::expect;
 use super::{DEFAULT_VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};

@@ -5,10 +5,10 @@ use dev::machine::{Claim, Machine};
 use super::luggage::Item;
 use super::stage::Stage;
 use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, misfortunes, swap};
-use crate::commands::families::describe;
+use crate::commands::distributions::describe;
 use crate::commands::installation::find_join;
 use crate::commands::test::expect;
-use crate::commands::upgrades::settled::Settled;
+use crate::commands::upgrade_times::settled::Settled;
 use crate::error::Error;
 use crate::fixture::host;
 

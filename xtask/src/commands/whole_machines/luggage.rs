@@ -10,7 +10,7 @@ use dev::components::{self, ComponentSet, Debian, pack_tree, tree_archive_name};
 use dev::machine::{Lab, vm};
 
 use super::{DEFAULT_VERSION, EARLIER_VERSION};
-use crate::commands::families::make_packages;
+use crate::commands::distributions::make_packages;
 use crate::commands::packages::{DIGESTS, answer};
 use crate::commands::{build, downloads};
 use crate::documents::{in_tree, write};

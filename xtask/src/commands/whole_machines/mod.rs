@@ -1,4 +1,4 @@
-//! `cargo xtask campaign whole-machines`: creates clusters on virtual machines that have their own kernel, boot loader and
+//! `cargo xtask campaign virtual-machines`: creates clusters on virtual machines that have their own kernel, boot loader and
 //! cgroup v2.
 //!
 //! Each scenario is a file; [`SCENARIOS`] lists them.
@@ -210,6 +210,6 @@ mod tests {
     #[test]
     fn the_usage_lists_all_scenarios() {
         let names: Vec<_> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
-        assert!(offers("whole-machines", &names));
+        assert!(offers("virtual-machines", &names));
     }
 }

@@ -6,7 +6,7 @@ use super::life::{CURRENT, EARLIER, init_and_join, prepare, take_back, works};
 use super::luggage::Item;
 use super::stage::Stage;
 use super::{DEFAULT_VERSION, EARLIER_VERSION, misfortunes, objections};
-use crate::commands::families::describe;
+use crate::commands::distributions::describe;
 use crate::error::Error;
 
 /// Points apt at the luggage disk, because the machine cannot reach the distribution's mirrors.

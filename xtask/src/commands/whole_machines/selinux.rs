@@ -6,7 +6,7 @@ use super::life::{self, CURRENT, INIT, take_back, works};
 use super::luggage::Item;
 use super::stage::Stage;
 use super::{DEFAULT_VERSION, certificates, objections, sites};
-use crate::commands::families::describe;
+use crate::commands::distributions::describe;
 use crate::commands::test::expect;
 use crate::error::Error;
 

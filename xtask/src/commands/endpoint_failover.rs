@@ -1,4 +1,4 @@
-//! `cargo xtask campaign endpoints`: a cluster with one control-plane node and no control-plane endpoint gets an endpoint
+//! `cargo xtask campaign endpoint-failover`: a cluster with one control-plane node and no control-plane endpoint gets an endpoint
 //! and two more control-plane nodes. It loses each of the three for a while, and finally the first one for good. A client
 //! reads and writes throughout.
 //!
@@ -72,7 +72,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
          more control-plane nodes, and then each of them loses power. All the while a client on the worker writes and reads back some ten times a \
          second. No acknowledged write was lost, no read returned an older value, and every failed request could be repeated.\n{tables}"
     );
-    publish(&arguments, "endpoints", &body, true)
+    publish(&arguments, "endpoint-failover", &body, true)
 }
 
 /// Grows the cluster from one control-plane node to three. Returns the endpoint.

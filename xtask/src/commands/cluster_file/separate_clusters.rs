@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-neighbours`: checks that commands for one cluster leave another one alone, although both have the
+//! `cargo xtask campaign separate-clusters`: checks that commands for one cluster leave another one alone, although both have the
 //! same name at their provider, the same network and the same keys.
 
 use std::fs;
@@ -9,8 +9,8 @@ use std::thread;
 
 use dev::machine::{ClusterName, Lab, Machine};
 
+use super::multi_version_upgrade::GUARDED;
 use super::trial::{as_administrator, attempt};
-use super::upgrade::GUARDED;
 use crate::arguments::{Arguments, Flag};
 use crate::commands::DEFAULT_VERSION;
 use crate::commands::packages::answer;

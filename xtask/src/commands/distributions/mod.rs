@@ -1,4 +1,4 @@
-//! `cargo xtask campaign families`: `node prepare` turns machines of several distribution families into nodes, and `node
+//! `cargo xtask campaign distributions`: `node prepare` turns machines of several distribution families into nodes, and `node
 //! unprepare` restores them.
 //!
 //! All machines run Debian. They simulate what distinguishes a family: the package manager with its repositories,
@@ -139,7 +139,7 @@ pub fn make_packages(
     work: &Path,
 ) -> Result<PathBuf, Error> {
     let packages = work.join("packages");
-    let script = in_tree("xtask/src/commands/families/repositories.sh");
+    let script = in_tree("xtask/src/commands/distributions/repositories.sh");
     let nfpm = Nfpm::ensure()?;
     let mut shell = Command::new("sh");
     shell.arg(script).arg(nfpm.path()).arg(&packages).arg(formats).arg(crictl.unwrap_or(Path::new("")));

@@ -153,7 +153,7 @@ impl Life<'_> {
     }
 
     fn script(&self, text: &str) -> Result<String, Error> {
-        let functions = read(&in_tree("tests/years/functions.sh"))?;
+        let functions = read(&in_tree("tests/random-lives/functions.sh"))?;
         Ok(format!(
             "FACTS='{}' N={}\n{functions}\n{text}",
             words(&self.model.now.facts),

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign storm`: a thousand simulated nodes join a real control plane, and commands run beside them.
+//! `cargo xtask campaign large-clusters`: a thousand simulated nodes join a real control plane, and commands run beside them.
 //!
 //! The simulator runs in the machine `w1`, which is not a node. Simulated nodes claim no address.
 
@@ -55,5 +55,5 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     let Stand { story, has_failed, .. } = stand;
     let body = format!("{OMISSIONS}\n\n| what happens | result |\n|---|---|\n{}", story.rows());
-    publish(&arguments, "storm", &body, !has_failed)
+    publish(&arguments, "large-clusters", &body, !has_failed)
 }

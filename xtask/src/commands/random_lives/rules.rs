@@ -1,4 +1,4 @@
-//! The table `tests/years/rules.toml`: what can happen to a cluster, and what must be true afterwards.
+//! The table `tests/random-lives/rules.toml`: what can happen to a cluster, and what must be true afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -90,7 +90,7 @@ pub enum Data {
 impl Rules {
     /// Reads the table of this tree.
     pub fn read() -> Result<Self, Error> {
-        read_toml(&in_tree("tests/years/rules.toml"))
+        read_toml(&in_tree("tests/random-lives/rules.toml"))
     }
 
     /// Leaves out some operations.

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign years`: clusters live through random sequences of operations and faults, and a model judges them.
+//! `cargo xtask campaign random-lives`: clusters live through random sequences of operations and faults, and a model judges them.
 
 mod coverage;
 mod life;
@@ -113,7 +113,7 @@ impl Run<'_> {
             life.fixture.keep();
         }
         let place = format!(
-            "the last of: cargo xtask campaign years {kind} --seed {seed} --replay {}",
+            "the last of: cargo xtask campaign random-lives {kind} --seed {seed} --replay {}",
             tried.join(",")
         );
         Err(Error::Step { place, source: error.into() })

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign runtimes`: machines that already have a container runtime become nodes that use it, and are then restored.
+//! `cargo xtask campaign existing-runtimes`: machines that already have a container runtime become nodes that use it, and are then restored.
 
 mod cases;
 
@@ -11,7 +11,7 @@ use dev::machine::{Lab, Machine};
 
 use cases::{CASES, Case};
 
-use super::families::describe;
+use super::distributions::describe;
 use super::test::expect;
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};

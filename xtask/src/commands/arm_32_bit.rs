@@ -1,4 +1,4 @@
-//! `cargo xtask campaign emulated`: runs unit tests under qemu, on the Kubernetes architecture that differs most from this one.
+//! `cargo xtask campaign arm-32-bit`: runs unit tests under qemu, on the Kubernetes architecture that differs most from this one.
 
 use std::process::{Command, ExitCode};
 

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign joins`: four control-plane nodes join at the same time, in many rounds. One `join` is killed while
+//! `cargo xtask campaign concurrent-joins`: four control-plane nodes join at the same time, in many rounds. One `join` is killed while
 //! its etcd member is still a learner.
 
 use std::process::ExitCode;

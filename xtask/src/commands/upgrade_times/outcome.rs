@@ -7,7 +7,7 @@ use std::time::Duration;
 use dev::cluster::Cluster;
 
 use crate::commands::bench::state::describe_differences;
-use crate::commands::kill_campaign::{files, objects};
+use crate::commands::killed_commands::{files, objects};
 use crate::error::Error;
 use crate::fixture::eventually;
 

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-kills`: kills `cluster apply` at each request that it sends to a host, and cuts its connections.
+//! `cargo xtask campaign killed-applies`: kills `cluster apply` at each request that it sends to a host, and cuts its connections.
 
 use std::fs;
 use std::path::PathBuf;

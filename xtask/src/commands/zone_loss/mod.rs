@@ -1,4 +1,4 @@
-//! `cargo xtask campaign zones`: a cluster in three zones loses each zone for a while, and must survive as `zone status`
+//! `cargo xtask campaign zone-loss`: a cluster in three zones loses each zone for a while, and must survive as `zone status`
 //! predicted. A second cluster is created, used and removed zone by zone, with the variables of `kube-up.sh`.
 
 mod walk;
@@ -69,7 +69,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         drop(cluster);
         walk::walk(&program, &ensure_bundle(&program, &set.version, &[])?, &progress)?;
     }
-    publish(&arguments, "zones", &body, true)
+    publish(&arguments, "zone-loss", &body, true)
 }
 
 /// The machines of a zone: a control-plane node and a worker.

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign kill`: proves that a run that is killed at any point resumes when the command is repeated.
+//! `cargo xtask campaign killed-commands`: proves that a run that is killed at any point resumes when the command is repeated.
 //!
 //! `docs/contributing/testing.md` explains how the points are counted and the runs are killed.
 

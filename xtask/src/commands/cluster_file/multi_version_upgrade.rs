@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-upgrade`: upgrades a cluster over several minor versions with `cluster apply`, while a client writes.
+//! `cargo xtask campaign multi-version-upgrade`: upgrades a cluster over several minor versions with `cluster apply`, while a client writes.
 
 use std::process::ExitCode;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign upgrades`: upgrades clusters to the next release, with kubeadm and with Kubewright, while a client writes.
+//! `cargo xtask campaign upgrade-times`: upgrades clusters to the next release, with kubeadm and with Kubewright, while a client writes.
 
 mod outcome;
 mod round;
@@ -70,7 +70,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let measured =
         pairs::measure(arguments.count("--pairs", 5)?, &mut tell, |arm| stand.upgrade(arm, &mut lines))?;
     let body = render(from, to, &measured);
-    publish(&arguments, "upgrades", &body, true)
+    publish(&arguments, "upgrade-times", &body, true)
 }
 
 fn render(from: &str, to: &str, pairs: &[Pair]) -> String {
