@@ -53,6 +53,6 @@ impl Checksum {
 
     /// The digest in hexadecimal.
     pub fn sha256(self) -> String {
-        self.hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(self.hash.finish())
     }
 }

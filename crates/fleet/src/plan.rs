@@ -203,7 +203,7 @@ impl Basis {
         // Network interfaces come and go with Pods.
         lasting.identity.retain(|one| !one.starts_with(INTERFACE));
         let digest = Sha256::digest(serde_json::to_vec(&lasting).unwrap_or_default());
-        let state = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+        let state = hex::encode(&digest[..8]);
         Self { name: name.into(), state }
     }
 }

@@ -18,7 +18,6 @@ pub mod go_program;
 #[cfg_attr(windows, path = "local/windows.rs")]
 pub mod local;
 pub mod mutation;
-pub mod nearest;
 #[cfg_attr(windows, path = "win32/os_text.rs")]
 pub mod os_text;
 pub mod pace;
@@ -36,6 +35,7 @@ pub mod windows;
 mod encoding;
 #[cfg(unix)]
 mod leftovers;
+mod nearest;
 mod observe;
 mod pinned_file;
 mod shell_word;

@@ -11,7 +11,7 @@ pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
     let mut ends_with_it = None;
     for name in known {
         let lower = name.to_lowercase();
-        let distance = distance(&typed, &lower);
+        let distance = strsim::levenshtein(&typed, &lower);
         if distance <= typed.len() / 4 + 1 && best.is_none_or(|(least, _)| distance < least) {
             best = Some((distance, name));
         }
@@ -21,41 +21,9 @@ pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
     best.map(|(_, name)| name).or(ends_with_it)
 }
 
-/// The Levenshtein distance between two strings, counted in bytes.
-pub fn distance(a: &str, b: &str) -> usize {
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.bytes().enumerate() {
-        // The value to the upper left of the one being computed.
-        let mut diagonal = i;
-        let mut left = i + 1;
-        for (cell, y) in row.iter_mut().skip(1).zip(b.bytes()) {
-            let next = if x == y { diagonal } else { 1 + diagonal.min(*cell).min(left) };
-            diagonal = *cell;
-            *cell = next;
-            left = next;
-        }
-        if let Some(first) = row.first_mut() {
-            *first = i + 1;
-        }
-    }
-    row.last().copied().unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn distance_counts_edits() {
-        let check = |a: &str, b: &str, expected: usize| assert_eq!(distance(a, b), expected, "{a} {b}");
-        check("", "", 0);
-        check("", "init", 4);
-        check("init", "", 4);
-        check("init", "init", 0);
-        check("inti", "init", 2);
-        check("flaw", "lawn", 2);
-        check("kitten", "sitting", 3);
-    }
 
     #[test]
     fn a_name_is_meant_that_is_spelled_alike_or_ends_alike() {

@@ -164,7 +164,7 @@ fn fingerprint_of(identity: &AgeIdentity) -> String {
     let mut digest = Digest::new(&SHA256);
     digest.update(b"kubewright.dev/backup/fingerprint");
     digest.update(identity.0.as_slice());
-    crate::hex::encode(&digest.finish().as_ref()[..FINGERPRINT_LENGTH])
+    hex::encode(&digest.finish().as_ref()[..FINGERPRINT_LENGTH])
 }
 
 #[cfg(test)]
@@ -201,7 +201,7 @@ mod tests {
         let key = BackupKey::parse(&format!("{}\r\n", "1".repeat(64))).unwrap();
         assert!(key.is_derived());
         assert_eq!(
-            crate::hex::encode(key.identity().0.as_slice()),
+            hex::encode(key.identity().0.as_slice()),
             "d2246c08ac1edd26d68ccf74dbc0bf7dca8a895f029831c2388c3ff9d177032b"
         );
     }

@@ -194,10 +194,9 @@ impl AddressRange {
                     (mask.count_zeros() == mask.trailing_zeros()).then(|| mask.count_ones()),
                 )
             } else {
-                return Err(ExtensionError::AddressRange { octets: crate::hex::encode(octets) });
+                return Err(ExtensionError::AddressRange { octets: hex::encode(octets) });
             };
-        let prefix =
-            prefix.ok_or_else(|| ExtensionError::AddressRange { octets: crate::hex::encode(octets) })?;
+        let prefix = prefix.ok_or_else(|| ExtensionError::AddressRange { octets: hex::encode(octets) })?;
         Ok(Self { address, prefix })
     }
 

@@ -8,7 +8,7 @@ use der::asn1::{Any, AnyRef, ObjectIdentifier, SetOfVec};
 use der::{Encode, Error, Tag, Tagged};
 
 use crate::asn1::{contents, elements, sequence};
-use crate::{hex, oid};
+use crate::oid;
 
 /// A distinguished name, with its original encoding.
 #[derive(Clone, PartialEq, Eq)]
@@ -139,7 +139,7 @@ impl fmt::Display for Name {
                     Value::Text(text) => directory_string(text).and_then(|text| text.to_der()),
                     Value::Opaque(der) => Ok(der.clone()),
                 };
-                parts.push(format!("{oid}=#{}", hex::encode(&encoded.map_err(|_| fmt::Error)?)));
+                parts.push(format!("{oid}=#{}", hex::encode(encoded.map_err(|_| fmt::Error)?)));
             }
         }
         for (short, oid) in KNOWN {

@@ -7,8 +7,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 
-use crate::hex;
-
 const BEGIN: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----";
 const END: &str = "-----END PGP PUBLIC KEY BLOCK-----";
 /// This many bytes fill one line of armor.
@@ -204,7 +202,7 @@ impl Part {
             Some(6) => digest(&SHA256, &[&[0x9b], &length[..], &self.body].concat()),
             _ => digest(&SHA1_FOR_LEGACY_USE_ONLY, &[&[0x99], &length[2..], &self.body].concat()),
         };
-        hex::encode(hashed.as_ref()).to_uppercase()
+        hex::encode_upper(hashed)
     }
 
     /// The second at which a key with this lifetime expires.

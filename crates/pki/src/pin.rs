@@ -9,7 +9,7 @@ use aws_lc_rs::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use thiserror::Error;
 
 use crate::certificate::Certificate;
-use crate::hex;
+use crate::go_hex::{self, HexError};
 
 /// The SHA-256 digest of a `SubjectPublicKeyInfo`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -41,7 +41,7 @@ pub enum PinError {
         /// The given pin.
         pin: String,
         /// The decoding error.
-        cause: hex::HexError,
+        cause: HexError,
     },
 }
 
@@ -82,7 +82,7 @@ impl PublicKeyPin {
 
 impl fmt::Display for PublicKeyPin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "sha256:{}", hex::encode(&self.0))
+        write!(f, "sha256:{}", hex::encode(self.0))
     }
 }
 
@@ -105,7 +105,8 @@ impl FromStr for PublicKeyPin {
         if length != SHA256_OUTPUT_LEN {
             return Err(PinError::WrongLength { pin: pin.to_owned(), length });
         }
-        let digest = hex::decode(digits).map_err(|cause| PinError::NotHex { pin: pin.to_owned(), cause })?;
+        let digest =
+            go_hex::decode(digits).map_err(|cause| PinError::NotHex { pin: pin.to_owned(), cause })?;
         <[u8; SHA256_OUTPUT_LEN]>::try_from(digest.as_slice())
             .map(Self)
             .map_err(|_| PinError::WrongLength { pin: pin.to_owned(), length: digest.len() })

@@ -9,7 +9,7 @@ use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-use crate::hex::{self, HexError};
+use crate::go_hex::{self, HexError};
 use crate::random::{self, RandomnessError};
 
 const KEY_LENGTH: usize = 32;
@@ -54,7 +54,7 @@ impl CertificateKey {
 
     /// Reads a key from 64 hexadecimal digits.
     pub fn from_hex(digits: &str) -> Result<Self, CertificateKeyError> {
-        let bytes = hex::decode(digits).map_err(CertificateKeyError::NotHex)?;
+        let bytes = go_hex::decode(digits).map_err(CertificateKeyError::NotHex)?;
         let mut key = Zeroizing::new([0; KEY_LENGTH]);
         if bytes.len() != KEY_LENGTH {
             return Err(CertificateKeyError::WrongLength { length: bytes.len() });

@@ -32,7 +32,7 @@ impl SerialNumber {
         if self.magnitude.is_empty() {
             return "00".to_owned();
         }
-        self.magnitude.iter().map(|octet| format!("{octet:02x}")).collect()
+        hex::encode(&self.magnitude)
     }
 
     /// Whether DER needs a leading zero octet, which keeps a number with its highest bit set positive.

@@ -121,27 +121,9 @@ impl fmt::Display for ProblemKind {
 pub(crate) fn suggest(name: &str, fields: &[&str]) -> Option<String> {
     let lowercase = name.to_lowercase();
     let limit = (name.chars().count() / 3).max(1);
-    let distances = fields.iter().map(|field| (edit_distance(&lowercase, &field.to_lowercase()), *field));
+    let distances =
+        fields.iter().map(|field| (strsim::levenshtein(&lowercase, &field.to_lowercase()), *field));
     distances.filter(|(distance, _)| *distance <= limit).min().map(|(_, field)| field.to_owned())
-}
-
-/// How many characters have to be inserted, removed or replaced to turn one text into the other.
-fn edit_distance(left: &str, right: &str) -> usize {
-    let mut row: Vec<usize> = (0..=right.chars().count()).collect();
-    for (line, l) in left.chars().enumerate() {
-        let mut diagonal = line;
-        let mut before = line + 1;
-        for (cell, r) in row.iter_mut().skip(1).zip(right.chars()) {
-            let replaced = diagonal + usize::from(l != r);
-            diagonal = *cell;
-            before = replaced.min(*cell + 1).min(before + 1);
-            *cell = before;
-        }
-        if let Some(first) = row.first_mut() {
-            *first = line + 1;
-        }
-    }
-    row.last().copied().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -84,8 +84,7 @@ fn checksum(config_map: &Value) -> String {
     for bytes in values("binaryData").filter_map(|value| STANDARD.decode(value.as_str()?).ok()) {
         hash.update(&bytes);
     }
-    let hex: String = hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("sha256:{hex}")
+    format!("sha256:{}", hex::encode(hash.finish()))
 }
 
 #[cfg(test)]

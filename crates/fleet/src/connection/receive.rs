@@ -83,7 +83,7 @@ mod tests {
     }
 
     fn digest(program: &[u8]) -> String {
-        Sha256::digest(program).iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(Sha256::digest(program))
     }
 
     /// Returns the output of a host that expects the program `expected` and is sent `sent`. Also checks that a failed

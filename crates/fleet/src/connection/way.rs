@@ -82,7 +82,7 @@ fn socket(sockets: &Path, way: &impl std::fmt::Debug) -> String {
     // `ssh` expands tokens that start with a percent sign.
     let sockets = sockets.display().to_string().replace('%', "%%");
     let way = Sha256::digest(format!("{:?} {way:?}", *THIS_RUN));
-    let way: String = way.iter().take(4).map(|byte| format!("{byte:02x}")).collect();
+    let way = hex::encode(&way[..4]);
     format!("-oControlPath=\"{sockets}/kw-{way}-%C\"")
 }
 

@@ -109,8 +109,7 @@ impl ClusterFile {
         if host.exists(&beside) {
             let (name, text) =
                 (beside.display().to_string(), host.read_text(&beside).ok().flatten().unwrap_or_default());
-            let digest: String =
-                Sha256::digest(&text).iter().take(6).map(|byte| format!("{byte:02x}")).collect();
+            let digest = hex::encode(&Sha256::digest(&text)[..6]);
             let plugin = plugin(&name, String::from_utf8(text).ok());
             self.network =
                 Some(Network { name, identity: format!("manifest {digest}"), plugin, is_local: true });

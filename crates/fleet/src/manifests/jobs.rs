@@ -10,9 +10,7 @@ use crate::connection::Connection;
 /// The digest of a Job that deletes itself when it has run.
 pub(super) fn digest_of_job(object: &Value) -> Option<String> {
     let deletes_itself = object["kind"] == "Job" && object["spec"]["ttlSecondsAfterFinished"].is_number();
-    deletes_itself.then(|| {
-        Sha256::digest(object.to_string()).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
-    })
+    deletes_itself.then(|| hex::encode(&Sha256::digest(object.to_string())[..8]))
 }
 
 /// Makes such a Job stay. Other objects are returned as they are.

@@ -71,8 +71,7 @@ pub(super) fn fit(
     }
     let config_maps: String = manifest.of_kind("ConfigMap").map(Value::to_string).collect();
     let config_maps = digest(&SHA256, config_maps.as_bytes());
-    let configuration: String =
-        config_maps.as_ref().iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    let configuration = hex::encode(&config_maps.as_ref()[..8]);
     let daemon_set = manifest.agent_mut().ok_or(ManifestError::NoAgent)?;
     let annotations = fields_at(daemon_set, &["spec", "template", "metadata", "annotations"]);
     annotations.map(|annotations| annotations.insert(CONFIGURATION.to_owned(), configuration.into()));

@@ -43,8 +43,7 @@ pub(super) fn published() -> impl Iterator<Item = Published> {
 
 /// The published manifest that equals the text, byte for byte.
 pub(super) fn recognize(text: &[u8]) -> Option<Published> {
-    let found = digest(&SHA256, text);
-    let found: String = found.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let found = hex::encode(digest(&SHA256, text));
     published().find(|manifest| manifest.digest == found)
 }
 

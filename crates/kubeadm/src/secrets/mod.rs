@@ -46,9 +46,7 @@ impl Cover {
         match self {
             Self::Remark => LEFT_OUT.to_owned(),
             Self::Fingerprint => {
-                let digest = digest(&SHA256, secret.as_bytes());
-                let digest: String = digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-                format!("{HIDDEN} {digest}")
+                format!("{HIDDEN} {}", hex::encode(digest(&SHA256, secret.as_bytes())))
             }
         }
     }

@@ -3,7 +3,7 @@
 //! Corresponds to cobra's `SuggestionsFor`.
 
 use host::ShellWord;
-use host::nearest::{distance, nearest};
+use host::nearest;
 
 use super::Difference;
 use super::find::find;
@@ -100,7 +100,10 @@ fn nearest_below(place: &Place, typed: &str) -> Vec<String> {
 /// The names that are similar to, or begin with, what was typed.
 pub fn similar<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
     let typed = typed.to_lowercase();
-    names.into_iter().filter(|name| name.starts_with(&typed) || distance(&typed, name) <= FAR).collect()
+    names
+        .into_iter()
+        .filter(|name| name.starts_with(&typed) || strsim::levenshtein(&typed, name) <= FAR)
+        .collect()
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use host::{Observe, Secret};
 use kubeadm::Context;
 use kubeadm::actions::cluster::api::ApiAccess;
-use kubeadm::observed::encryption::{Plugin, hex};
+use kubeadm::observed::encryption::Plugin;
 use kubeadm::observed::etcd::access;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::{self_hosted, this_node};
@@ -202,7 +202,7 @@ pub(super) fn system_object(kind: &str, name: &str) -> Result<ObjectPath, ApiErr
 /// Derives the sealing key from a private key. The key is re-encoded first, so that line endings make no difference.
 fn derive(pem: &[u8]) -> Option<CertificateKey> {
     let secret = hmac::Key::new(hmac::HMAC_SHA256, PrivateKey::from_pem(pem).ok()?.to_pem().as_bytes());
-    let digits = Secret::new(hex(hmac::sign(&secret, b"kubewright encryption plan v1").as_ref()));
+    let digits = Secret::new(hex::encode(hmac::sign(&secret, b"kubewright encryption plan v1")));
     CertificateKey::from_hex(digits.expose()).ok()
 }
 

@@ -99,7 +99,7 @@ fn moved(content: &[u8], moves: &AddressMoves) -> Vec<u8> {
 }
 
 fn digest(content: &[u8]) -> String {
-    Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(content))
 }
 
 /// Replaces the addresses in the files of a note, unless an earlier run has.

@@ -16,26 +16,19 @@ const NUMBERS: &[(&str, &str, &str)] = &[
     ),
 ];
 
-fn unhex(text: &str) -> Vec<u8> {
-    text.as_bytes()
-        .chunks(2)
-        .map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap())
-        .collect()
-}
-
 #[test]
 fn numbers_are_read_shown_and_written() {
     for (der, decimal, hex) in NUMBERS {
-        let serial = SerialNumber::from_der(&unhex(der)).unwrap();
+        let serial = SerialNumber::from_der(&hex::decode(der).unwrap()).unwrap();
         assert_eq!((serial.to_string().as_str(), serial.to_hex().as_str()), (*decimal, *hex));
-        assert_eq!(serial.to_der().unwrap(), unhex(der));
+        assert_eq!(serial.to_der().unwrap(), hex::decode(der).unwrap());
     }
 }
 
 #[test]
 fn negative_padded_and_empty_numbers_are_refused() {
     for der in ["0201ff", "02020001", "0200", "0203000000"] {
-        assert!(SerialNumber::from_der(&unhex(der)).is_err(), "{der}");
+        assert!(SerialNumber::from_der(&hex::decode(der).unwrap()).is_err(), "{der}");
     }
 }
 

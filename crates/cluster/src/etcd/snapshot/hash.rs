@@ -33,7 +33,7 @@ impl TrailingHash {
     /// Returns the trailing hash in hexadecimal, if it matches the data before it.
     pub fn finish(self) -> Option<String> {
         let found = self.context.finish();
-        (found.as_ref() == self.last).then(|| self.last.iter().map(|byte| format!("{byte:02x}")).collect())
+        (found.as_ref() == self.last).then(|| hex::encode(&self.last))
     }
 }
 

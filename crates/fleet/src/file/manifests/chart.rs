@@ -10,7 +10,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
-use super::source::{files_below, hexadecimal, unreadable};
+use super::source::{files_below, unreadable};
 use crate::file::described::Described;
 
 /// The number of bytes of a file that are hashed at a time.
@@ -156,7 +156,7 @@ impl Chart {
         }
         let is_archive = files.first() == Some(&path);
         self.source = if is_archive { ChartSource::Archive(path) } else { ChartSource::Directory(path) };
-        Ok(hexadecimal(&digest.finalize()))
+        Ok(hex::encode(digest.finalize()))
     }
 }
 

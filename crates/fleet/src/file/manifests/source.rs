@@ -75,7 +75,7 @@ impl ManifestSource {
         if self.is_url() {
             let content =
                 download(&self.written).map_err(|reason| fault(kubeadm::secrets::value(&reason)))?;
-            let found = hexadecimal(&Sha256::digest(&content));
+            let found = hex::encode(Sha256::digest(&content));
             if !digest.is_some_and(|digest| digest.eq_ignore_ascii_case(&found)) {
                 return Err(fault(format!(
                     "its digest is {found}, not that of the field sha256; find out why before you change the field"
@@ -103,10 +103,6 @@ impl ManifestSource {
         self.objects = objects.into();
         Ok(())
     }
-}
-
-pub(super) fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 pub(super) fn unreadable(path: &Path, error: &HostError) -> Fault {

@@ -84,12 +84,7 @@ pub fn includes(pattern: &str, resource: &str) -> bool {
 
 /// The hash by which API servers name a file or a KMS key in their metrics.
 pub fn hash(content: &[u8]) -> String {
-    format!("sha256:{}", hex(digest(&SHA256, content).as_ref()))
-}
-
-/// Bytes as hexadecimal digits.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    format!("sha256:{}", hex::encode(digest(&SHA256, content)))
 }
 
 /// The [`hash`] of the file that an API server has loaded, from its metrics.

@@ -105,7 +105,7 @@ pub fn release_labels(present: Option<&ReleaseState>, inputs: &str) -> String {
 }
 
 fn label_value(inputs: &str) -> String {
-    digest(&SHA256, inputs.as_bytes()).as_ref().iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&digest(&SHA256, inputs.as_bytes()).as_ref()[..16])
 }
 
 /// Helm refuses to change a release whose latest revision is pending. Without it, Helm adopts the objects that it has created.

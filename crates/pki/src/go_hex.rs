@@ -1,6 +1,4 @@
-//! Hexadecimal encoding.
-//!
-//! Corresponds to Go's `encoding/hex`, whose error messages kubeadm shows to users.
+//! Decodes hexadecimal digits with the error messages of Go's `encoding/hex`, which kubeadm shows to users.
 
 use std::fmt;
 
@@ -37,27 +35,14 @@ impl fmt::Display for GoRune {
     }
 }
 
-/// Two lower-case digits per byte.
-pub(crate) fn encode(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .flat_map(|byte| [byte >> 4, byte & 15])
-        .filter_map(|digit| char::from_digit(digit.into(), 16))
-        .collect()
-}
-
 /// The bytes that `digits` stand for; digits may be in any case.
 pub(crate) fn decode(digits: &str) -> Result<Zeroizing<Vec<u8>>, HexError> {
-    let value = |byte: u8| char::from(byte).to_digit(16).ok_or(HexError::InvalidByte { byte });
-    let mut bytes = Zeroizing::new(Vec::with_capacity(digits.len() / 2));
-    for pair in digits.as_bytes().chunks(2) {
-        match *pair {
-            [high, low] => bytes.push((value(high)? << 4 | value(low)?) as u8),
-            // Like kubeadm, report an invalid digit before the odd length.
-            [single] => return value(single).and(Err(HexError::OddLength)),
-            _ => {}
-        }
+    // Like kubeadm, report an invalid digit before the odd length.
+    if let Some(byte) = digits.bytes().find(|byte| !byte.is_ascii_hexdigit()) {
+        return Err(HexError::InvalidByte { byte });
     }
+    let mut bytes = Zeroizing::new(vec![0; digits.len() / 2]);
+    hex::decode_to_slice(digits, &mut bytes).map_err(|_| HexError::OddLength)?;
     Ok(bytes)
 }
 
@@ -68,9 +53,8 @@ mod tests {
     #[test]
     fn bytes_read_back() {
         let bytes: Vec<u8> = (0..=255).collect();
-        assert_eq!(decode(&encode(&bytes)).unwrap().as_slice(), bytes);
+        assert_eq!(decode(&hex::encode(&bytes)).unwrap().as_slice(), bytes);
         assert_eq!(decode("aAfF").unwrap().as_slice(), [0xaa, 0xff]);
-        assert_eq!(encode(&[0, 1, 0xab]), "0001ab");
     }
 
     #[test]
