@@ -61,7 +61,7 @@ pub struct ClusterReport {
 async fn client(context: Context<'_>, kubeconfig: &Path) -> Result<Client, ConformanceError> {
     let text = context.host.read_text(kubeconfig)?;
     let text = text.ok_or_else(|| ConformanceError::NoKubeconfig { path: kubeconfig.to_owned() })?;
-    Ok(Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?)
+    Ok(Client::from_kubeconfig(&text, &Connection::default()).await?)
 }
 
 /// Removes what a killed run has left in a cluster, and returns the names of those objects.

@@ -83,7 +83,7 @@ async fn answer(agent: &mut Agent<'_>, line: &str) -> Result<Value, Refusal> {
     // Each request is an operation of its own.
     let failed_reads = agent.context.host.failed_reads();
     failed_reads.set_rule(AfterFailedRead::Continue);
-    match (answered, failed_reads.take().first()) {
+    match (answered, failed_reads.take().iter().find(|read| !read.is_not_text())) {
         (Ok(_), Some(failed)) if handler.after_failed_read == AfterFailedRead::Stop => {
             Err(failed.refusal().into())
         }

@@ -3,16 +3,18 @@
 use std::path::Path;
 
 use host::diagnostic::Fault;
+use host::{Observe, TEXT_LIMIT};
 use kubeadm::config::user_file;
 pub(crate) use kubeadm::config::user_file::place;
 use yaml::{Document, Value};
 
 use crate::FleetError;
 
-/// Decodes the content of a file. Encodings other than UTF-8 are rejected, because characters would silently change.
-pub fn text(path: &Path, content: Vec<u8>) -> Result<String, FleetError> {
-    user_file::text(path, &content)
-        .map_err(|fault| FleetError::File { path: path.into(), faults: vec![fault] })
+/// Reads the text of a file. Returns `None` if it does not exist.
+pub fn load(host: &dyn Observe, path: &Path) -> Result<Option<String>, FleetError> {
+    let content = host.read_at_most(path, TEXT_LIMIT).map_err(FleetError::Host)?;
+    let text = content.map(|content| user_file::text(path, &content)).transpose();
+    text.map_err(|fault| FleetError::File { path: path.into(), faults: vec![fault] })
 }
 
 /// Returns the error for a file with one fault.
@@ -51,15 +53,17 @@ pub(crate) fn read(path: &Path, text: &str) -> Result<Document, FleetError> {
 #[cfg(test)]
 mod tests {
     use host::Explain;
+    use kubeadm::testbed::fake_host::FakeHost;
 
     use super::*;
 
     #[test]
     fn text_is_read_as_it_was_saved_or_refused() {
-        let read = |content: &[u8]| text(Path::new("c"), content.to_vec());
+        let read =
+            |content: &[u8]| load(FakeHost::ready().file("/c", content), Path::new("/c")).map(Option::unwrap);
         assert_eq!(read(b"\xef\xbb\xbfa: b\r\n").unwrap(), "a: b\r\n");
         assert_eq!(read(b"a: b\rc: d\r").unwrap(), "a: b\nc: d\n");
         let faults = read(b"a: b\nc: Z\xfcrich\n").unwrap_err().faults();
-        assert_eq!(faults[0].place.as_deref(), Some("c:2"));
+        assert_eq!(faults[0].place.as_deref(), Some("/c:2"));
     }
 }

@@ -49,9 +49,8 @@ impl Patches {
             let name = Path::new(&path).file_name().unwrap_or_default().to_string_lossy().into_owned();
             match PatchFileName::parse(&name, release).map_err(|e| fault(&path, e.to_string()))? {
                 Ok(_) => {
-                    // The hosts get the text as it is, so that a patch that they have does not count as changed.
-                    user_file::text(&directory.join(&path), &content)?;
-                    files.insert(path, String::from_utf8_lossy(&content).into_owned());
+                    let text = user_file::text(&directory.join(&path), &content)?;
+                    files.insert(path, text);
                 }
                 Err(reason) if reason.is_mistake_in(&name) => {
                     return Err(fault(&path, format!("this file would not be applied as a patch: {reason}")));

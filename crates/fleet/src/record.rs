@@ -21,8 +21,7 @@ pub struct FileRecord {
 impl FileRecord {
     /// Reads a file. Returns `None` if it does not exist.
     pub fn read(context: Context<'_>, path: &Path) -> Result<Option<Self>, FleetError> {
-        let Some(content) = context.host.read_text(path).map_err(FleetError::Host)? else { return Ok(None) };
-        Ok(Some(Self { path: path.into(), text: document::text(path, content)? }))
+        Ok(document::load(context.host, path)?.map(|text| Self { path: path.into(), text }))
     }
 
     /// Reads the file again, because someone may have changed it.

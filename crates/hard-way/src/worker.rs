@@ -131,7 +131,7 @@ fn range_of_nodes(kube_proxy: &Map<String, Value>, address: IpAddr) -> Option<&s
 
 fn server_of_administrator(host: &dyn Observe) -> Option<String> {
     let text = host.read_text(Path::new(ADMIN_KUBECONFIG)).ok()??;
-    let kubeconfig = Kubeconfig::parse(&String::from_utf8_lossy(&text)).ok()?;
+    let kubeconfig = Kubeconfig::parse(&text).ok()?;
     let (_, cluster) = kubeconfig.current_cluster()?;
     Some(cluster.server().to_owned())
 }

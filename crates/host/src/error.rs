@@ -7,6 +7,7 @@ use thiserror::Error;
 
 use crate::diagnostic::{AS_ROOT, Code, Explain};
 use crate::shell_word::ShellWord;
+use crate::text::NotText;
 
 /// A failure to inspect or change the host.
 #[derive(Debug, Error)]
@@ -19,6 +20,9 @@ pub enum HostError {
         path: PathBuf,
         source: io::Error,
     },
+    /// A file is not text.
+    #[error(transparent)]
+    NotText(NotText),
     /// A file could not be read, and the run would otherwise have acted as if the file were absent.
     #[error("stopped, because the next change may depend on {path}, which cannot be read")]
     Unreadable { path: PathBuf, source: io::Error },
@@ -134,7 +138,7 @@ impl HostError {
 impl Explain for HostError {
     fn code(&self) -> Code {
         Code(match self {
-            Self::File { .. } => "host.file",
+            Self::File { .. } | Self::NotText(_) => "host.file",
             Self::Unreadable { .. } => "host.unreadable",
             Self::Unfinished { code, .. } => code.0,
             Self::Foreign { .. } => "host.foreign",
@@ -194,6 +198,7 @@ impl Explain for HostError {
             Self::Locked { .. } => crate::diagnostic::ExitStatus::Locked,
             Self::Unfinished { status, .. } => *status,
             Self::File { .. } if self.is_too_large() => crate::diagnostic::ExitStatus::Validation,
+            Self::NotText(_) => crate::diagnostic::ExitStatus::Validation,
             Self::Foreign { .. } | Self::Unreadable { .. } => crate::diagnostic::ExitStatus::Unsafe,
             _ => crate::diagnostic::ExitStatus::General,
         }

@@ -28,6 +28,11 @@ impl FailedRead {
         Self { path: path.into(), needs_root, kind: source.kind(), reason: os_text(source) }
     }
 
+    /// Whether the file could be read, but is not text. That stops no run, because the run may be the one that repairs the file.
+    pub fn is_not_text(&self) -> bool {
+        self.kind == ErrorKind::InvalidData
+    }
+
     /// The warning of a run that continues.
     pub fn warning(&self) -> String {
         format!(
@@ -82,7 +87,9 @@ impl FailedReads {
     /// Fails if a read has failed, and the rule is to stop.
     pub fn check(&self) -> Result<(), HostError> {
         let state = self.state();
-        let stops = |read: &&FailedRead| state.rule == AfterFailedRead::Stop && !read.needs_root;
+        let stops = |read: &&FailedRead| {
+            state.rule == AfterFailedRead::Stop && !read.needs_root && !read.is_not_text()
+        };
         state.failed.iter().find(stops).map_or(Ok(()), |read| Err(read.refusal()))
     }
 
@@ -108,12 +115,6 @@ impl FailedReads {
         let earlier = self.take();
         let observed = observe();
         (observed, mem::replace(&mut self.state().failed, earlier))
-    }
-
-    /// Runs `observe`, and fails if a read has failed in it, whatever the rule is. For answers that decide a deletion.
-    pub fn require_none<T>(&self, observe: impl FnOnce() -> T) -> Result<T, HostError> {
-        let (observed, failed) = self.during(observe);
-        failed.first().map_or(Ok(observed), |read| Err(read.refusal()))
     }
 
     /// Runs `observe`, and forgets the reads that fail in it. Only for answers that decide no change, deletion or verdict.

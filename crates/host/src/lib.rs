@@ -29,10 +29,10 @@ pub mod portable;
 pub mod probe;
 pub mod secret;
 pub mod service;
+pub mod text;
 pub mod watched;
 pub mod windows;
 
-mod encoding;
 #[cfg(unix)]
 mod leftovers;
 mod nearest;
@@ -47,7 +47,7 @@ pub use diagnostic::{Code, Diagnostic, Explain};
 pub use error::HostError;
 pub use nearest::nearest;
 pub use observe::{
-    FileInfo, FileKind, Host, KeepTop, ListenError, Lock, Observe, SMALL_FILE_LIMIT, UnmountFlags,
+    FileInfo, FileKind, Host, KeepTop, ListenError, Lock, Observe, SMALL_FILE_LIMIT, TEXT_LIMIT, UnmountFlags,
 };
 pub use pinned_file::PinnedFile;
 pub use secret::Secret;

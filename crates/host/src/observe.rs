@@ -15,12 +15,12 @@ use crate::files::{FileSpec, PartialFile};
 use crate::probe::{Probe, ProbeError};
 use crate::service::{Query, ServiceAction, ServiceManager};
 use crate::windows::{self, Windows};
-use crate::{HostError, PinnedFile, encoding};
+use crate::{HostError, PinnedFile, Secret, text};
 
 /// The size limit of a key, of credentials and of similar files, in bytes.
 pub const SMALL_FILE_LIMIT: u64 = 2 << 20;
 /// The size limit of any other text that users write. It protects against a snapshot or a device that is named by mistake.
-const TEXT_LIMIT: u64 = 64 << 20;
+pub const TEXT_LIMIT: u64 = 64 << 20;
 
 /// The type of a file. Links are not followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,14 +64,20 @@ pub trait Observe: Send + Sync {
     /// The content of a file, links followed; `None` when it does not exist.
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError>;
 
-    /// Reads a file that a user wrote. If it has a UTF-16 byte-order mark, the content is converted to UTF-8.
-    fn read_text(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError> {
-        Ok(self.read_at_most(path, TEXT_LIMIT)?.map(encoding::to_utf8))
+    /// Reads a text file, and fails unless [`text::decode`] accepts it. Returns `None` if it does not exist.
+    fn read_text(&self, path: &Path) -> Result<Option<String>, HostError> {
+        self.read_text_at_most(path, TEXT_LIMIT)
     }
 
-    /// Like [`Self::read_text`], for a file of at most [`SMALL_FILE_LIMIT`] bytes.
-    fn read_small_text(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError> {
-        Ok(self.read_at_most(path, SMALL_FILE_LIMIT)?.map(encoding::to_utf8))
+    /// Like [`Self::read_text`], for a file of at most `limit` bytes.
+    fn read_text_at_most(&self, path: &Path, limit: u64) -> Result<Option<String>, HostError> {
+        let content = self.read_at_most(path, limit)?.map(Secret::new);
+        content.map(|content| text::decode(path, content.expose()).map_err(HostError::NotText)).transpose()
+    }
+
+    /// Reads a file that is only searched, so that a damaged file or a comment in Latin-1 is no error. See [`text::lossy`].
+    fn read_lossy(&self, path: &Path) -> Result<Option<String>, HostError> {
+        Ok(self.read_at_most(path, TEXT_LIMIT)?.map(|content| text::lossy(Secret::new(content).expose())))
     }
 
     /// Like [`Self::read`], but fails if the file has more than `limit` bytes, which is a multiple of 1 MiB.

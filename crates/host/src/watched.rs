@@ -95,6 +95,16 @@ impl Observe for WatchedHost<'_> {
         self.noted_content(path, self.inner.read_at_most(path, limit))
     }
 
+    fn read_text_at_most(&self, path: &Path, limit: u64) -> Result<Option<String>, HostError> {
+        let text = self.noted_content(path, self.inner.read_text_at_most(path, limit));
+        if let Err(HostError::NotText(error)) = &text {
+            let source =
+                io::Error::new(ErrorKind::InvalidData, format!("line {} is not valid UTF-8", error.line));
+            self.failed_reads.add(FailedRead::new(path, &source, false));
+        }
+        text
+    }
+
     fn read_part(&self, path: &Path, offset: u64, length: usize) -> Result<Vec<u8>, HostError> {
         self.noted_content(path, self.inner.read_part(path, offset, length))
     }

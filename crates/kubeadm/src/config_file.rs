@@ -227,8 +227,10 @@ async fn interpret(
     labels: Labels,
     runtimes: Runtimes,
 ) -> Result<Interpreted, ConfigFileError> {
-    let bytes =
-        context.host.read_text(path)?.ok_or_else(|| ConfigFileError::Missing { path: path.into() })?;
+    let bytes = context
+        .host
+        .read_at_most(path, host::TEXT_LIMIT)?
+        .ok_or_else(|| ConfigFileError::Missing { path: path.into() })?;
     let mut documents = Documents::from_bytes(&path.display().to_string(), &bytes)?;
     if context.does(Difference::RefusesUselessDocuments) {
         check_useful(&documents, policy)?;

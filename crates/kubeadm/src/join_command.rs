@@ -47,10 +47,9 @@ impl Explain for JoinCommandError {
 
 /// Reads the endpoint and the CA hashes from a kubeconfig.
 pub fn cluster_address(host: &dyn Observe, path: &Path) -> Result<ClusterAddress, JoinCommandError> {
-    let bytes = host.read_text(path)?.ok_or_else(|| JoinCommandError::Missing { path: path.into() })?;
+    let text = host.read_text(path)?.ok_or_else(|| JoinCommandError::Missing { path: path.into() })?;
     let malformed = |reason: String| JoinCommandError::Malformed { path: path.into(), reason };
-    let kubeconfig =
-        Kubeconfig::parse(&String::from_utf8_lossy(&bytes)).map_err(|e| malformed(e.to_string()))?;
+    let kubeconfig = Kubeconfig::parse(&text).map_err(|e| malformed(e.to_string()))?;
     let (_, cluster) =
         kubeconfig.current_cluster().ok_or_else(|| malformed("its current context has no cluster".into()))?;
     let mut ca = cluster.ca_data();

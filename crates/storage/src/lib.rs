@@ -270,8 +270,9 @@ fn transfer_limit(bytes: u64) -> Duration {
     PATIENCE + Duration::from_secs(bytes / SLOWEST)
 }
 
-/// Reads a text file that the user has named.
-fn read_named(host: &dyn Observe, path: &Path) -> Result<host::Secret<Vec<u8>>, StorageError> {
+/// Reads credentials, a key or certificates. They have only ASCII letters, so the encoding of a comment must not stop a backup.
+fn read_named(host: &dyn Observe, path: &Path) -> Result<host::Secret<String>, StorageError> {
     let missing = || HostError::file("read", PathBuf::from(path), std::io::ErrorKind::NotFound);
-    Ok(host::Secret::new(host.read_small_text(path)?.ok_or_else(missing)?))
+    let content = host::Secret::new(host.read_at_most(path, host::SMALL_FILE_LIMIT)?.ok_or_else(missing)?);
+    Ok(host::Secret::new(host::text::lossy(content.expose())))
 }

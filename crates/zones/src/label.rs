@@ -37,7 +37,7 @@ pub async fn label(
 ) -> Result<Vec<Labelled>, ZoneError> {
     let text = context.host.read_text(kubeconfig)?;
     let text = text.ok_or_else(|| ZoneError::NoKubeconfig(kubeconfig.display().to_string()))?;
-    let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?;
+    let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
     let nodes = request.nodes.iter().map(|name| ("Node", name));
     let volumes = request.volumes.iter().map(|name| ("PersistentVolume", name));
     let mut planned = Vec::new();

@@ -129,7 +129,7 @@ impl Explain for ZoneError {
 pub async fn zones(context: Context<'_>, kubeconfig: &Path) -> Result<Zones, ZoneError> {
     let text = context.host.read_text(kubeconfig)?;
     let text = text.ok_or_else(|| ZoneError::NoKubeconfig(kubeconfig.display().to_string()))?;
-    let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?;
+    let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
     Ok(observe::zones(context, &client).await?)
 }
 

@@ -23,7 +23,7 @@ pub fn check(input: &[u8]) {
             return;
         }
     };
-    let text = String::from_utf8_lossy(input);
+    let text = host::text::lossy(input);
     let secrets: Vec<Secrets> =
         documents.documents.iter().map(|document| Secrets::of(&document.yaml.root, &text)).collect();
     let assert_hidden = |said: &str| secrets.iter().for_each(|secrets| secrets.assert_hidden(said));

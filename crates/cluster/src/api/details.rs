@@ -90,8 +90,8 @@ impl ConfigError {
             Self::Unidentified { source_name, line, plain, .. } => {
                 vec![first_line(source_name, *line, String::new(), (*plain).to_owned())]
             }
-            Self::NotUtf8 { source_name, line, reason } => {
-                vec![first_line(source_name, *line, String::new(), (*reason).to_owned())]
+            Self::NotUtf8 { source_name, line, .. } => {
+                vec![first_line(source_name, *line, String::new(), host::text::NotText::REASON.to_owned())]
             }
             Self::Stored { source, .. } => source.details(),
             Self::RepeatedKinds { source_name, kinds } => kinds

@@ -65,16 +65,14 @@ pub struct Documents {
 }
 
 impl Documents {
-    /// Reads the bytes of a file, which must be UTF-8.
+    /// Decodes and parses the content of a file.
     pub fn from_bytes(source: &str, bytes: &[u8]) -> Result<Self, ConfigError> {
-        match std::str::from_utf8(bytes) {
-            Ok(text) => Self::parse(source, text),
-            Err(error) => {
-                let (before, after) = bytes.split_at(error.valid_up_to());
-                let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
-                Err(ConfigError::NotUtf8 { source_name: source.to_owned(), line, reason: utf8_fault(after) })
-            }
-        }
+        let text = host::text::decode(source.as_ref(), bytes).map_err(|error| ConfigError::NotUtf8 {
+            source_name: source.to_owned(),
+            line: error.line,
+            reason: utf8_fault(bytes),
+        })?;
+        Self::parse(source, &text)
     }
 
     /// Parses a file. Each kind may occur only once.
@@ -110,8 +108,9 @@ impl Documents {
     }
 }
 
-/// go-yaml's message for an invalid UTF-8 sequence.
-fn utf8_fault(bytes: &[u8]) -> &'static str {
+/// go-yaml's message for the first invalid UTF-8 sequence of a file.
+fn utf8_fault(content: &[u8]) -> &'static str {
+    let bytes = &content[content.utf8_chunks().next().map_or(0, |part| part.valid().len())..];
     let length = match bytes.first() {
         Some(0xc0..=0xdf) => 2,
         Some(0xe0..=0xef) => 3,

@@ -46,7 +46,7 @@ pub fn migrate(
 /// form for them, and dropping them would change the cluster.
 pub fn components(documents: &Documents) -> String {
     let given = documents.documents.iter().filter(|document| is_component_group(&document.gvk.group));
-    let texts = given.map(|document| document.yaml.text.trim_start_matches('\u{feff}').trim_end());
+    let texts = given.map(|document| document.yaml.text.trim_end());
     texts.map(|text| format!("{SEPARATOR}{text}\n")).collect()
 }
 

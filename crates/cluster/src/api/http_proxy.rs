@@ -129,7 +129,7 @@ impl HttpProxy {
     }
 
     fn set_password(&mut self, file_text: &str) -> Result<(), String> {
-        let password = file_text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+        let password = file_text.trim_end_matches(['\r', '\n']);
         if self.user.is_none() {
             return Err(format!("there is a password, but the URL names no user; {URL_EXAMPLE}"));
         }
@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn a_password_survives_the_variables_and_is_never_printed() {
         let password = r#"hunter2 /@:%41"\#$ä"#;
-        for file in [password.to_owned(), format!("{password}\n"), format!("\u{feff}{password}\r\n\r\n")] {
+        for file in [password.to_owned(), format!("{password}\n"), format!("{password}\r\n\r\n")] {
             let proxy = parsed("http://ann@proxy:3128", Some(&file), &[".corp.example"]).unwrap();
             assert_eq!(proxy.credentials(), Some(("ann", password)));
             assert_eq!(HttpProxy::from_variables(&proxy.variables()).as_ref(), Some(&proxy));

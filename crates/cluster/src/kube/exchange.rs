@@ -37,7 +37,7 @@ pub(super) struct Answer {
 impl Answer {
     /// The body as text, without a copy if it is valid.
     pub(super) fn into_text(self) -> String {
-        String::from_utf8(self.body).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned())
+        String::from_utf8_lossy_owned(self.body)
     }
 
     /// The delay from `Retry-After`, if the server has not processed the request, so that any request is safe

@@ -201,8 +201,8 @@ fn lay_out(
     let mut kubelet =
         json!({ "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration" });
     // On cgroup v1, a kubelet starts only if this setting is false, as it then is in the node's own configuration.
-    let own = host.read_text(Path::new(KUBELET_CONFIG))?.unwrap_or_default();
-    if let Ok(own) = yaml::parse(&String::from_utf8_lossy(&own))
+    let own = host.read_lossy(Path::new(KUBELET_CONFIG))?.unwrap_or_default();
+    if let Ok(own) = yaml::parse(&own)
         && let Some(value) = own.root.to_json().get(CGROUP_V1)
     {
         kubelet[CGROUP_V1] = value.clone();
@@ -210,7 +210,7 @@ fn lay_out(
     if let Some(path) = &request.config {
         let text = host.read_text(path)?.unwrap_or_default();
         let unusable = |reason: String| ConformanceError::Answer { program: path.clone(), reason };
-        let document = yaml::parse(&String::from_utf8_lossy(&text)).map_err(|e| unusable(e.to_string()))?;
+        let document = yaml::parse(&text).map_err(|e| unusable(e.to_string()))?;
         let Value::Object(fields) = document.root.to_json() else {
             return Err(unusable("it is no KubeletConfiguration".into()));
         };

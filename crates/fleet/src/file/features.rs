@@ -5,8 +5,8 @@ use std::path::{Component, Path};
 
 use cluster::artifacts::layout::CERTIFICATES_DIR;
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
-use host::Host;
 use host::diagnostic::Fault;
+use host::{Host, Secret};
 use kubeadm::config::user_file;
 use kubeadm::control_plane::hardened::{VOLUMES, settings};
 use kubeadm::situation::names::FILES;
@@ -34,6 +34,16 @@ described! {
         #[changes(Rolling)]
         #[serde(default)]
         pub flag: Option<String>,
+    }
+}
+
+impl ApiServerFile {
+    /// What the nodes get. The API server reads text only as UTF-8 without a byte-order mark. A binary file stays as it is.
+    fn content(&self) -> Secret<Vec<u8>> {
+        let content = self.from.content.expose();
+        Secret::new(
+            host::text::decode(&self.from.path, content).map_or_else(|_| content.clone(), String::into_bytes),
+        )
     }
 }
 
@@ -146,7 +156,7 @@ impl ClusterFile {
     pub fn read_features(&mut self, path: &Path, host: &dyn Host) -> Result<Vec<String>, FleetError> {
         let mut faults: Vec<Fault> =
             self.files.iter_mut().filter_map(|file| file.from.read(host, path).err()).collect();
-        if self.files.iter().map(|file| file.from.content.expose().len() as u64).sum::<u64>() > SIZE_LIMIT {
+        if self.files.iter().map(|file| file.content().expose().len() as u64).sum::<u64>() > SIZE_LIMIT {
             let message =
                 format!("the files for the API server have more than {} MiB together", SIZE_LIMIT >> 20);
             faults.push(Fault { place: Some(path.display().to_string()), message, suggestion: None });
@@ -226,7 +236,7 @@ impl ClusterFile {
 
     pub(crate) fn api_server_files(&self) -> Option<ApiServerFiles> {
         let mut files = ApiServerFiles::default();
-        self.files.iter().for_each(|file| files.add(file.name(), file.from.content.expose()));
+        self.files.iter().for_each(|file| files.add(file.name(), file.content().expose()));
         (!self.files.is_empty()).then_some(files)
     }
 

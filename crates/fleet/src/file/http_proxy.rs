@@ -35,6 +35,8 @@ impl ClusterFile {
     pub(super) fn read_http_proxy(&mut self, host: &dyn Observe, path: &Path) -> Result<(), Fault> {
         if let Some(file) = self.http_proxy.as_mut().and_then(|fields| fields.password_file.as_mut()) {
             file.read(host, path)?;
+            // A password may have any letter, so none may be replaced.
+            kubeadm::config::user_file::text(&file.path, file.content.expose()).map(host::Secret::new)?;
         }
         let fault = |reason| Fault {
             place: Some(path.display().to_string()),

@@ -36,7 +36,7 @@ impl Described for NamedFile {
 }
 
 impl NamedFile {
-    /// Reads the file, which lies beside another one. UTF-16 becomes UTF-8, which is all that its readers on the hosts know.
+    /// Reads the file, which lies beside another one.
     pub(super) fn read(&mut self, host: &dyn Observe, beside: &Path) -> Result<(), Fault> {
         self.read_if_present(host, beside)?;
         if self.is_missing { Err(self.fault("there is no such file".into())) } else { Ok(()) }
@@ -49,17 +49,16 @@ impl NamedFile {
             Some(reason) => self.fault(reason.to_string()),
             None => self.fault(Diagnostic::of(&e).one_line()),
         };
-        let content = host.read_small_text(&self.path).map_err(failed)?.map(Secret::new);
+        let content = host.read_at_most(&self.path, SIZE_LIMIT).map_err(failed)?.map(Secret::new);
         self.is_missing = content.is_none();
         let Some(content) = content else { return Ok(()) };
-        self.content = Secret::new(
-            content.expose().strip_prefix("\u{feff}".as_bytes()).unwrap_or(content.expose()).into(),
-        );
+        self.content = content;
         Ok(())
     }
 
+    /// The text of keys, credentials and certificates, whose comments may be in any encoding, or a text to search.
     pub(super) fn text(&self) -> String {
-        String::from_utf8_lossy(self.content.expose()).into_owned()
+        host::text::lossy(self.content.expose())
     }
 
     pub(super) fn fault(&self, message: String) -> Fault {

@@ -55,13 +55,11 @@ impl Network {
         }
         let path = Path::new(&self.name);
         let unreadable = |reason: String| vec![user_file::fault(path, None, reason)];
-        let content = host.read_text(path).map_err(|e| unreadable(Diagnostic::of(&e).one_line()))?;
+        let content = host
+            .read_at_most(path, host::TEXT_LIMIT)
+            .map_err(|e| unreadable(Diagnostic::of(&e).one_line()))?;
         let content = content.ok_or_else(|| unreadable("there is no such file".into()))?;
-        let text = match user_file::text(path, &content) {
-            Ok(text) => text,
-            // The letter may stand in a comment, where it does no harm.
-            Err(fault) => return Ok(vec![fault]),
-        };
+        let text = user_file::text(path, &content).map_err(|fault| vec![fault])?;
         yaml::StreamReader::default()
             .yaml_or_json(&text)
             .map_err(|e| vec![user_file::syntax_fault(path, &e)])?;
@@ -107,10 +105,11 @@ impl ClusterFile {
         };
         let beside = path.parent().unwrap_or(Path::new("")).join(&name);
         if host.exists(&beside) {
-            let (name, text) =
-                (beside.display().to_string(), host.read_text(&beside).ok().flatten().unwrap_or_default());
-            let digest = hex::encode(&Sha256::digest(&text)[..6]);
-            let plugin = plugin(&name, String::from_utf8(text).ok());
+            let name = beside.display().to_string();
+            // `check_manifest` reports a file that cannot be read.
+            let content = host.read_at_most(&beside, host::TEXT_LIMIT).ok().flatten().unwrap_or_default();
+            let digest = hex::encode(&Sha256::digest(&content)[..6]);
+            let plugin = plugin(&name, Some(host::text::lossy(&content)));
             self.network =
                 Some(Network { name, identity: format!("manifest {digest}"), plugin, is_local: true });
             return None;

@@ -223,7 +223,8 @@ fn who_was_named_as_a_reader_stays_one() {
 
 #[test]
 fn a_text_without_an_end_is_refused_with_its_limit() {
-    let error = LocalHost::new(None).read_small_text(Path::new("/dev/zero")).unwrap_err();
+    let error =
+        LocalHost::new(None).read_text_at_most(Path::new("/dev/zero"), crate::SMALL_FILE_LIMIT).unwrap_err();
     assert!(error.is_too_large());
     assert_eq!(error.io().unwrap().to_string(), "it is larger than 2 MiB");
 }

@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use cluster::api::internal::InitConfiguration;
 use cluster::artifacts::etcd_overrides::EtcdOverrides;
-use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{
     ADMIN_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, MANIFESTS_DIR, SCHEDULER_KUBECONFIG,
     SUPER_ADMIN_KUBECONFIG,
@@ -41,6 +40,7 @@ use crate::context::event::Notice;
 use crate::observed::kubelet_service::KubeletService;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::node_address::lost_etcd_address;
+use crate::observed::node_files::kubeconfig;
 use crate::observed::this_node::ThisNode;
 use crate::situation::Permit;
 
@@ -310,10 +310,8 @@ fn api(context: Context<'_>, config: &InitConfiguration) -> ApiAccess {
 /// A kubeconfig with a valid certificate. That of `admin.conf` may have expired too.
 fn valid_kubeconfig(context: Context<'_>) -> &'static str {
     let is_valid = |path: &&str| {
-        let text = context.host.read(Path::new(path)).ok().flatten();
-        let text = text.and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();
         let data =
-            Kubeconfig::parse(&text).ok().and_then(|file| Some(file.current_user()?.certificate_data()));
+            kubeconfig(context.host, path).and_then(|file| Some(file.current_user()?.certificate_data()));
         let certificate = data.and_then(|data| Certificate::from_pem(&data).ok());
         certificate.is_some_and(|certificate| certificate.validity().check(context.clock.now()).is_ok())
     };

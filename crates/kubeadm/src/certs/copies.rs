@@ -247,8 +247,9 @@ impl KubeconfigFile {
     fn load(host: &dyn Observe, path: &Path) -> Result<Option<Self>, HostError> {
         let Some(place) = host.canonical(path)? else { return Ok(None) };
         let Some(file) = host.pin_file(&place, LARGEST_FILE)? else { return Ok(None) };
-        let parsed =
-            std::str::from_utf8(file.content.expose()).ok().and_then(|text| Kubeconfig::parse(text).ok());
+        let text =
+            Secret::new(host::text::decode(&place, file.content.expose()).map_err(HostError::NotText)?);
+        let parsed = Kubeconfig::parse(text.expose()).ok();
         Ok(parsed.map(|parsed| Self { file, parsed }))
     }
 

@@ -133,12 +133,10 @@ pub(super) fn load_existing(
 
 pub fn load_kubeconfig(host: &dyn Observe, path: &Path) -> Result<Kubeconfig, KubeconfigFault> {
     let unreadable = |reason: String| KubeconfigFault::Unreadable { path: path.into(), reason };
-    let bytes =
+    let text =
         host.read_text(path).map_err(|source| KubeconfigFault::Refused { path: path.into(), source })?;
     let missing = || unreadable(FileFault::Missing { path: path.into() }.to_string());
-    let text =
-        String::from_utf8(bytes.ok_or_else(missing)?).map_err(|_| unreadable("it is not UTF-8".into()))?;
-    Kubeconfig::parse(&text).map_err(|error| unreadable(error.to_string()))
+    Kubeconfig::parse(&text.ok_or_else(missing)?).map_err(|error| unreadable(error.to_string()))
 }
 
 fn client_certificate(

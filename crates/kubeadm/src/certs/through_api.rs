@@ -99,6 +99,6 @@ async fn open(context: Context<'_>, path: &Path) -> Result<Client, CertsError> {
         path: path.into(),
         made_by: "kubeadm init phase kubeconfig admin",
     })?;
-    let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await;
+    let client = Client::from_kubeconfig(&text, &Connection::default()).await;
     Ok(client.map_err(|source| ChangeError::Connect { kubeconfig: path.into(), source })?)
 }

@@ -55,8 +55,7 @@ impl ClusterRecords {
             let Ok(Some(text)) = context.host.read_text(Path::new(path)) else { continue };
             for server in [None].into_iter().chain(local.as_deref().map(Some)) {
                 let connection = Connection { server, ..Connection::default() };
-                let Ok(client) = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &connection).await
-                else {
+                let Ok(client) = Client::from_kubeconfig(&text, &connection).await else {
                     continue;
                 };
                 if !records.is_answered
@@ -161,7 +160,9 @@ pub fn surviving_authorities(host: &dyn Observe, certificates: &Path) -> Vec<Cer
 /// Pods get the cluster's CA beside their token. They can put anything there, so only the issuer of the kubelet's certificate counts.
 fn authority_in_pods(host: &dyn Observe) -> Option<Certificate> {
     let (client, _) = load_chain(host, Path::new(KUBELET_CLIENT_CERTIFICATE)).ok()?;
-    let read = |path: PathBuf| Certificate::parse_all_pem(&host.read_small_text(&path).ok()??).ok();
+    let read = |path: PathBuf| {
+        Certificate::parse_all_pem(&host.read_at_most(&path, host::SMALL_FILE_LIMIT).ok()??).ok()
+    };
     let mut all = pod_volumes::files(host, "projected", "ca.crt").into_iter().filter_map(read).flatten();
     all.find(|authority| client.is_signed_by(authority))
 }

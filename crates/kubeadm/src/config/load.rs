@@ -57,9 +57,6 @@ pub enum LoadError {
         /// The operating system's error.
         problem: String,
     },
-    /// The file is not valid text.
-    #[error("unable to read config from {path:?}: it is not UTF-8", path = .path.display().to_string())]
-    NotText { path: PathBuf },
     /// The advertise address cannot be detected.
     #[error("this host has no default route, so the address at which other hosts reach it is required")]
     NoAddress {
@@ -95,7 +92,7 @@ impl Explain for LoadError {
             Self::Version(_) => Code("config.version"),
             Self::Published { .. } => Code("config.published-secret"),
             Self::Randomness(_) => Code("host.randomness"),
-            Self::NoFile { .. } | Self::Unreadable { .. } | Self::NotText { .. } => Code("config.file"),
+            Self::NoFile { .. } | Self::Unreadable { .. } => Code("config.file"),
             Self::Config(_) | Self::OtherRelease { .. } | Self::Newer(_) | Self::Host(_) => self.inner_code(),
         }
     }
@@ -175,13 +172,12 @@ pub(crate) fn init_draft(
 ///
 /// DIFFERS: kubeadm intends to read UTF-16 too, but cuts the last character in half.
 pub fn documents(host: &dyn Observe, path: &Path) -> Result<Documents, LoadError> {
-    let bytes = match host.read_text(path) {
+    let bytes = match host.read_at_most(path, host::TEXT_LIMIT) {
         Ok(bytes) => bytes.ok_or_else(|| LoadError::NoFile { path: path.into() })?,
         Err(HostError::File { source, .. }) => return Err(unreadable(path, &source)),
         Err(other) => return Err(other.into()),
     };
-    let text = String::from_utf8(bytes).map_err(|_| LoadError::NotText { path: path.into() })?;
-    Ok(Documents::parse(&path.display().to_string(), &text)?)
+    Ok(Documents::from_bytes(&path.display().to_string(), &bytes)?)
 }
 
 /// The draft from the file, or from the flags if there is no file. Warnings about the file are reported even if it is

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use cluster::api::Documents;
 use cluster::api::version::{KubernetesVersion, VersionRequest, minimum_control_plane_version};
 use cluster::release::Release;
 use host::diagnostic::ExitStatus;
@@ -65,7 +64,7 @@ pub fn choose(
     called_as: CalledAs,
     asked: &ReleaseInputs<'_>,
 ) -> Result<Acting, NoSuchRelease> {
-    let pinned = || Some(String::from_utf8_lossy(&host.read_text(Path::new(PIN)).ok()??).trim().to_owned());
+    let pinned = || Some(host.read_lossy(Path::new(PIN)).ok()??.trim().to_owned());
     let demanded = [
         (Rule::Option, asked.option.clone()),
         (Rule::Variable, asked.variable.clone()),
@@ -102,8 +101,7 @@ fn find(asked: &str) -> Option<&'static Release> {
 
 /// The minor version in a configuration file. Errors are ignored here, and reported when the file is loaded.
 fn configured_version(host: &dyn Observe, path: &Path) -> Option<u64> {
-    let bytes = host.read_text(path).ok()??;
-    let documents = Documents::from_bytes(&path.display().to_string(), &bytes).ok()?;
+    let documents = super::load::documents(host, path).ok()?;
     let cluster = documents.of_kind("ClusterConfiguration")?;
     minor_version(cluster.yaml.root.at("kubernetesVersion")?.as_str()?)
 }

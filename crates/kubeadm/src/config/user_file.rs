@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use host::diagnostic::Fault;
+use host::text::NotText;
 use yaml::{Document, ParseError, Problem, Span, Value};
 
 /// Formats a position in a file: `cluster.yaml:12:3`.
@@ -30,17 +31,15 @@ pub fn as_warning(Fault { place, message, .. }: Fault) -> String {
     place.map(|place| format!("{place}: ")).unwrap_or_default() + &message
 }
 
-/// Decodes the content of a file. Encodings other than UTF-8 are rejected, because characters would silently change.
+/// Decodes the content of a YAML file, and reports invalid text as a fault.
 pub fn text(path: &Path, content: &[u8]) -> Result<String, Fault> {
-    let text = str::from_utf8(content).map_err(|e| {
-        let good = content.get(..e.valid_up_to()).unwrap_or_default();
-        let line = good.iter().filter(|byte| **byte == b'\n').count() + 1;
-        let message = "this letter is not in UTF-8: save the file in this encoding".into();
-        Fault { place: Some(format!("{}:{line}", path.display())), message, suggestion: None }
+    let text = host::text::decode(path, content).map_err(|error| Fault {
+        place: Some(format!("{}:{}", path.display(), error.line)),
+        message: NotText::REASON.into(),
+        suggestion: None,
     })?;
-    let text = text.trim_start_matches('\u{feff}');
     // Accept the line ends of classic Mac OS, a carriage return alone.
-    Ok(if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") })
+    Ok(if text.contains('\n') { text } else { text.replace('\r', "\n") })
 }
 
 /// The fault for text that is not YAML.

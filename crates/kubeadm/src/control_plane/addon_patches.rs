@@ -74,7 +74,7 @@ impl NodePatches {
             phase: phase.into(),
             path: file.path,
             // A patch that is no text has failed the run by now.
-            content: String::from_utf8_lossy(&file.content).into_owned(),
+            content: host::text::lossy(&file.content),
             version: version.into(),
         };
         let own = used.into_iter().filter(|(_, phase)| decided.contains(phase)).map(shared).collect();

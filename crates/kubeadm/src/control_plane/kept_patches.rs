@@ -62,7 +62,7 @@ pub(crate) fn require_no_image(host: &dyn Observe) -> Result<(), HostError> {
 }
 
 pub(super) fn sets_image(file: &PatchFile) -> bool {
-    let text = String::from_utf8_lossy(&file.content);
+    let text = host::text::lossy(&file.content);
     ["image:", "image\""].iter().any(|field| text.contains(field))
 }
 

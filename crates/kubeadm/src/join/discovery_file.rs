@@ -26,9 +26,7 @@ pub(super) async fn use_file(
         context.fetch(file, deadline.left()).await?
     } else {
         let path = Path::new(file);
-        let bytes =
-            context.host.read_text(path)?.ok_or_else(|| DiscoveryError::NoFile { path: path.into() })?;
-        String::from_utf8_lossy(&bytes).into_owned()
+        context.host.read_text(path)?.ok_or_else(|| DiscoveryError::NoFile { path: path.into() })?
     };
     let kubeconfig = Kubeconfig::parse(&text).map_err(|e| malformed(e.to_string()))?;
     if kubeconfig.clusters.is_empty() {
@@ -91,7 +89,10 @@ fn as_the_reference(kubeconfig: Kubeconfig, dry_run: bool) -> Result<Kubeconfig,
 /// Embeds the files that the kubeconfig refers to, because their content is still needed when they are gone.
 fn embed_files(host: &dyn Observe, kubeconfig: &mut Kubeconfig) -> Result<(), DiscoveryError> {
     let load = |path: &str| -> Result<Vec<u8>, DiscoveryError> {
-        host.read_text(Path::new(path))?.ok_or_else(|| DiscoveryError::NoFile { path: path.into() })
+        // Like Go, accept any bytes between the blocks of a PEM file.
+        host.read_lossy(Path::new(path))?
+            .map(String::into_bytes)
+            .ok_or_else(|| DiscoveryError::NoFile { path: path.into() })
     };
     for cluster in kubeconfig.clusters.values_mut() {
         if cluster.ca_data().is_empty() && !cluster.ca_file().is_empty() {

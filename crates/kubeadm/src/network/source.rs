@@ -131,10 +131,7 @@ impl Source {
         if let Self::Known(choice, version) = self
             && let Some(text) = context.host.read_text(&bundled_path(choice))?
         {
-            let bundled = parse((
-                String::from_utf8_lossy(&text).into_owned(),
-                bundled_path(choice).display().to_string(),
-            ))?;
+            let bundled = parse((text, bundled_path(choice).display().to_string()))?;
             if version.is_none()
                 || bundled.manifest.agent().is_ok_and(|agent| agent.version() == version.as_deref())
             {
@@ -176,7 +173,7 @@ impl Source {
                 let name = path.display().to_string();
                 let missing = || NetworkError::Unknown { name: name.clone() };
                 let text = context.host.read_text(path)?.ok_or_else(missing)?;
-                (String::from_utf8_lossy(&text).into_owned(), name)
+                (text, name)
             }
         })
     }

@@ -189,7 +189,7 @@ pub fn prepare_kube_proxy(host: &dyn Host, container: &Container<'_>) -> Result<
 /// The API server that the node's kubelet uses.
 fn server(host: &dyn Host) -> Result<String, StartError> {
     let text = host.read_text(Path::new(KUBELET_KUBECONFIG))?.unwrap_or_default();
-    let kubeconfig = Kubeconfig::parse(&String::from_utf8_lossy(&text)).ok();
+    let kubeconfig = Kubeconfig::parse(&text).ok();
     let server =
         kubeconfig.as_ref().and_then(Kubeconfig::current_cluster).map(|(_, cluster)| cluster.server());
     server.filter(|server| !server.is_empty()).map(str::to_owned).ok_or(StartError::NoServer)

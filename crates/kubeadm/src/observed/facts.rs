@@ -31,7 +31,7 @@ fn collect(
         match host.info(&path)?.map(|info| info.kind) {
             Some(FileKind::Directory) => collect(host, top, &path, files)?,
             Some(FileKind::File | FileKind::Link) => {
-                let content = host.read_text(&path)?.unwrap_or_default();
+                let content = host.read_at_most(&path, host::TEXT_LIMIT)?.unwrap_or_default();
                 let below = path.strip_prefix(top).unwrap_or(&path);
                 files.push(PatchFile { path: below.display().to_string(), content });
             }

@@ -25,8 +25,8 @@ pub struct Manifest {
 impl Manifest {
     /// Returns `None` if the manifest is missing or cannot be parsed.
     pub fn read(host: &dyn Observe, component: Component) -> Result<Option<Self>, HostError> {
-        let text = host.read_text(Path::new(&component.manifest()))?;
-        Ok(text.and_then(|text| Self::parse(&String::from_utf8_lossy(&text), component)))
+        let text = host.read_lossy(Path::new(&component.manifest()))?;
+        Ok(text.and_then(|text| Self::parse(&text, component)))
     }
 
     /// Parses a manifest from text.
@@ -205,7 +205,7 @@ pub fn static_pods(host: &dyn Observe) -> Vec<(PathBuf, Value)> {
         names.iter().filter(|name| !name.to_string_lossy().starts_with('.')).map(|name| directory.join(name));
     let read = |path: PathBuf| {
         host.info(&path).ok()?.filter(|info| matches!(info.kind, FileKind::File | FileKind::Link))?;
-        let pod = yaml::parse(&String::from_utf8_lossy(&host.read_text(&path).ok()??)).ok()?.root.to_json();
+        let pod = yaml::parse(&host.read_lossy(&path).ok()??).ok()?.root.to_json();
         Some((path, pod))
     };
     files.filter_map(read).collect()

@@ -8,7 +8,6 @@ use std::time::Duration;
 use cluster::api::feature_gates::NODE_LOCAL_CRI_SOCKET;
 use cluster::api::internal::{ApiEndpoint, InitConfiguration};
 use cluster::api::{Warning, WarningCode};
-use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::kubeconfig_files::NODE_USER_PREFIX;
 use cluster::artifacts::layout::{
     CONTROLLER_MANAGER_KUBECONFIG, KUBELET_CONFIG, KUBELET_INSTANCE_CONFIG, KUBELET_KUBECONFIG,
@@ -73,8 +72,7 @@ pub fn has_kubelet_files(host: &dyn Observe) -> bool {
 
 /// This node's name: from the kubelet's user name at the API server, else from its certificate, else the host name.
 pub async fn name(context: Context<'_>) -> String {
-    let text = context.host.read(Path::new(KUBELET_KUBECONFIG)).ok().flatten();
-    let text = text.and_then(|bytes| String::from_utf8(bytes).ok());
+    let text = context.host.read_text(Path::new(KUBELET_KUBECONFIG)).ok().flatten();
     if let Some(text) = &text
         && let Some(name) = name_by_server(text).await
     {
@@ -105,8 +103,7 @@ async fn name_by_server(kubeconfig: &str) -> Option<String> {
 
 /// The common name in the kubelet's client certificate.
 fn certificate_name(host: &dyn Observe) -> Option<String> {
-    let text = String::from_utf8(host.read(Path::new(KUBELET_KUBECONFIG)).ok()??).ok()?;
-    let kubeconfig = Kubeconfig::parse(&text).ok()?;
+    let kubeconfig = super::node_files::kubeconfig(host, KUBELET_KUBECONFIG)?;
     let user = kubeconfig.current_user()?;
     let pem = match user.certificate_data() {
         embedded if !embedded.is_empty() => embedded,

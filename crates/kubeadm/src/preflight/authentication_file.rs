@@ -41,7 +41,7 @@ impl AuthenticationFile {
     pub(super) fn check(&self, host: &dyn Observe) -> Option<Problem> {
         let unchecked =
             |reason| Problem::warning(format!("cannot check anonymous access to the API server: {reason}"));
-        let content = match host.read_small_text(&self.path) {
+        let content = match host.read_at_most(&self.path, host::SMALL_FILE_LIMIT) {
             Ok(content) => content?,
             Err(e) => return Some(unchecked(Diagnostic::of(&e).one_line())),
         };

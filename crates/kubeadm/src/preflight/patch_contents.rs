@@ -31,7 +31,7 @@ impl PatchDirectory {
         let Ok(Some(files)) = files_below(host, directory) else { return true };
         files.iter().any(|file| {
             let name = file.path.rsplit('/').next().unwrap_or_default();
-            mentions(name, &String::from_utf8_lossy(&file.content), component, word)
+            mentions(name, &host::text::lossy(&file.content), component, word)
         })
     }
 }

@@ -85,8 +85,7 @@ pub(super) async fn observe(
 
 /// A client, if the kubeconfig is usable. Otherwise the reset continues without a message, as kubeadm does.
 pub(super) async fn client(context: Context<'_>, kubeconfig: &Path) -> Option<Client> {
-    let bytes = context.host.read_text(kubeconfig).ok()??;
-    let text = String::from_utf8(bytes).ok()?;
+    let text = context.host.read_text(kubeconfig).ok()??;
     Kubeconfig::parse(&text).ok()?;
     Client::from_kubeconfig(&text, &Connection::default()).await.ok()
 }

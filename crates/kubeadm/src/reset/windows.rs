@@ -27,7 +27,7 @@ pub(super) fn networks_left(host: &dyn Observe) -> Option<String> {
 
 /// The plugins of Windows use the HNS network that has the name of their configuration.
 fn network(host: &dyn Observe, path: &Path) -> Option<String> {
-    let configuration: Value = serde_json::from_slice(&host.read_text(path).ok()??).ok()?;
+    let configuration: Value = serde_json::from_str(&host.read_lossy(path).ok()??).ok()?;
     // CNI allows only these characters, and none of them means anything to PowerShell between quotes.
     let is_name =
         |name: &&str| name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'));

@@ -218,7 +218,5 @@ pub async fn responding_server(host: &dyn Observe) -> Option<Client> {
 /// A client with the credentials of `admin.conf`, for this server or else for that of the file.
 pub async fn administrator(host: &dyn Observe, server: Option<&str>) -> Option<Client> {
     let text = host.read_text(Path::new(ADMIN_KUBECONFIG)).ok()??;
-    Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection { server, ..Connection::default() })
-        .await
-        .ok()
+    Client::from_kubeconfig(&text, &Connection { server, ..Connection::default() }).await.ok()
 }

@@ -63,8 +63,7 @@ impl Access {
         let unusable =
             |reason, syntax| TokenError::Kubeconfig { path: path.clone(), mode: self.mode, reason, syntax };
         let missing = || TokenError::NoKubeconfig { path: path.clone(), mode: self.mode };
-        let bytes = host.read_text(path)?.ok_or_else(missing)?;
-        let text = String::from_utf8(bytes).map_err(|_| unusable("it is not UTF-8".into(), None))?;
+        let text = host.read_text(path)?.ok_or_else(missing)?;
         Kubeconfig::parse(&text)
             .map_err(|e| unusable(e.to_string(), yaml::parse(&text).err().map(|e| e.to_string())))?;
         Ok(text)

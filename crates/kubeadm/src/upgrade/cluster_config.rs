@@ -31,8 +31,7 @@ pub(super) async fn connect(context: Context<'_>, kubeconfig: &Path) -> Result<C
         let path = kubeconfig.display();
         unusable(format!("failed to load admin kubeconfig: open {path}: no such file or directory"))
     };
-    let bytes = context.host.read_text(kubeconfig)?.ok_or_else(missing)?;
-    let text = String::from_utf8_lossy(&bytes);
+    let text = context.host.read_text(kubeconfig)?.ok_or_else(missing)?;
     let client = Client::from_kubeconfig(&text, &Connection::default()).await;
     client.map_err(|e| unusable(host::Diagnostic::of(&e).one_line()))
 }

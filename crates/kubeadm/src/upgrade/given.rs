@@ -34,7 +34,7 @@ pub(super) fn keep(
         host.write_file(&FileSpec::new(path, 0o600, content))
     };
     if let Some(content) = config.map(|path| host.read_text(path)).transpose()?.flatten() {
-        write(&directory.join(CONFIG), &content)?;
+        write(&directory.join(CONFIG), content.as_bytes())?;
     }
     let Some(patches) = patches.filter(|patches| !patches.is_empty()) else { return Ok(()) };
     let copies = directory.join(PATCHES);

@@ -99,9 +99,8 @@ fn file(command: &Command<'_>) -> Result<(PathBuf, ClusterFile), Failure> {
 
 /// Reads the text of a cluster file.
 fn read(command: &Command<'_>, path: &Path) -> Result<String, Failure> {
-    let text = command.context.host.read_text(path).map_err(|e| Failure::of(&e))?;
-    let missing = || usage(format!("{} does not exist", path.display()), FILE_HELP);
-    document::text(path, text.ok_or_else(missing)?).map_err(|e| Failure::of(&e))
+    let text = document::load(command.context.host, path).map_err(|e| Failure::of(&e))?;
+    text.ok_or_else(|| usage(format!("{} does not exist", path.display()), FILE_HELP))
 }
 
 /// The images that the field `manifests` of a cluster file names. The file's bundle need not exist.

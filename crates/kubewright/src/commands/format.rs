@@ -15,7 +15,7 @@ pub fn format(command: &Command<'_>) -> Result<Format, Failure> {
         !flags.defines(names::ALLOW_MISSING_TEMPLATE_KEYS) || flags.bool(names::ALLOW_MISSING_TEMPLATE_KEYS);
     let missing = if is_lenient { MissingKeys::Allowed } else { MissingKeys::Refused };
     let read = |path: &str| match command.context.host.read_text(Path::new(path)) {
-        Ok(Some(bytes)) => String::from_utf8(bytes).map_err(|_| format!("{path} is not UTF-8")),
+        Ok(Some(text)) => Ok(text),
         Ok(None) => Err(format!("open {path}: no such file or directory")),
         Err(e) => Err(Failure::of(&e).reference_text),
     };

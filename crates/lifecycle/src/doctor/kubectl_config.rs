@@ -101,7 +101,8 @@ impl KubectlConfig {
         let mut all = Vec::new();
         for path in files {
             let Some(text) = read(host, path)?.filter(|text| !text.expose().is_empty()) else { continue };
-            let parsed = Kubeconfig::parse(&String::from_utf8_lossy(text.expose()));
+            let parsed =
+                Kubeconfig::parse(&host::text::decode(path, text.expose()).map_err(|e| e.to_string())?);
             // The parser's message may quote a credential.
             all.push((path.as_path(), parsed.map_err(|_| format!("{} cannot be parsed", path.display()))?));
         }
@@ -218,7 +219,7 @@ fn embed_files(host: &dyn Observe, kubeconfig: &Path, user: &mut User) -> Result
         user.embed_certificate(certificate.expose(), key.expose());
     }
     if !token.expose().is_empty() {
-        user.embed_token(String::from_utf8_lossy(token.expose()).trim());
+        user.embed_token(host::text::lossy(token.expose()).trim());
     }
     Ok(KubectlAnswer::Unasked)
 }
@@ -230,6 +231,6 @@ fn beside(kubeconfig: &Path, name: &str) -> PathBuf {
 
 fn read(host: &dyn Observe, path: &Path) -> Result<Option<Secret<Vec<u8>>>, String> {
     // The diagnosis names this failure itself, and it must not stop the repair of other files.
-    let (text, _) = host.failed_reads().during(|| host.read_text(path));
+    let (text, _) = host.failed_reads().during(|| host.read_at_most(path, host::TEXT_LIMIT));
     Ok(text.map_err(|e| Diagnostic::of(&e).one_line())?.map(Secret::new))
 }

@@ -52,7 +52,8 @@ impl UsedFile {
     /// Reads the file that a manifest names, if it names one.
     pub fn read(host: &dyn Observe, manifest: &Manifest) -> Result<Option<Self>, EncryptionError> {
         let Some(path) = manifest.file(ENCRYPTION_ARGUMENT) else { return Ok(None) };
-        match host.read_text(&path)? {
+        // The API server reports the hash of these bytes, with their byte-order mark.
+        match host.read(&path)? {
             Some(content) => Ok(Some(Self { path, content: Secret::new(content) })),
             None => Err(EncryptionError::Missing { path }),
         }
@@ -109,7 +110,7 @@ impl<'a> Site<'a> {
     /// program writes the manifest.
     pub async fn stranded_file(&self) -> Result<Option<UsedFile>, EncryptionError> {
         let is_used = self.used_file()?.is_some_and(|used| used.path == self.path);
-        let Some(content) = self.context.host.read_text(&self.path)?.filter(|_| !is_used) else {
+        let Some(content) = self.context.host.read(&self.path)?.filter(|_| !is_used) else {
             return Ok(None);
         };
         let file = UsedFile { path: self.path.clone(), content: Secret::new(content) };
@@ -152,8 +153,8 @@ impl<'a> Site<'a> {
     pub fn sealing_key(&self) -> Result<(CertificateKey, PathBuf), EncryptionError> {
         let paths = SHARED_KEYS.map(|name| self.path.with_file_name(name));
         for path in paths.clone() {
-            let Some(pem) = self.context.host.read_text(&path)?.map(Secret::new) else { continue };
-            return match derive(pem.expose()) {
+            let Some(pem) = self.context.host.read_lossy(&path)?.map(Secret::new) else { continue };
+            return match derive(pem.expose().as_bytes()) {
                 Some(key) => Ok((key, path)),
                 None => Err(EncryptionError::File { path, fault: "it is not a private key" }),
             };

@@ -45,7 +45,7 @@ impl<'a> EndpointHost<'a> {
 
 /// Reads a kubeconfig of this node.
 pub(super) fn read(context: Context<'_>, path: &Path) -> Result<Kubeconfig, EndpointError> {
-    let bytes = context.host.read_text(path)?.ok_or_else(|| EndpointError::NoNode { path: path.into() })?;
-    Kubeconfig::parse(&String::from_utf8_lossy(&bytes))
+    let text = context.host.read_text(path)?.ok_or_else(|| EndpointError::NoNode { path: path.into() })?;
+    Kubeconfig::parse(&text)
         .map_err(|e| EndpointError::Kubeconfig { path: path.into(), reason: e.to_string() })
 }

@@ -191,7 +191,7 @@ async fn decide(
 async fn open(context: Context<'_>, path: &Path) -> Result<Client, ServingError> {
     let missing = || ServingError::NoKubeconfig { path: PathBuf::from(path) };
     let text = context.host.read_text(path)?.ok_or_else(missing)?;
-    Ok(Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?)
+    Ok(Client::from_kubeconfig(&text, &Connection::default()).await?)
 }
 
 /// Reads the kubelets' CSRs, each with its API object, and the allowed names of all nodes.

@@ -164,13 +164,12 @@ async fn change_cluster(client: &Client, is_signed: bool) -> Result<(), ServingE
 /// The new configuration for this node's kubelet. `None` if there is no kubelet here, as on an administrator's workstation.
 fn config_of_this_node(context: Context<'_>, is_signed: bool) -> Result<Option<String>, ServingError> {
     KubeletService::observe(context.host).require_config()?;
-    let Some(config) = context.host.read(Path::new(KUBELET_CONFIG))? else { return Ok(None) };
+    let Some(config) = context.host.read_text(Path::new(KUBELET_CONFIG))? else { return Ok(None) };
     if let Some(certificate) =
         KubeletSettings::observe(context.host).serving_certificate.filter(|_| is_signed)
     {
         return Err(ServingError::OwnCertificate { certificate });
     }
-    let config = String::from_utf8_lossy(&config).into_owned();
     let changed = with_fields(&config, &fields(is_signed))
         .map_err(|source| ServingError::Config { place: KUBELET_CONFIG.into(), source })?;
     Ok(Some(changed.unwrap_or(config)))

@@ -116,7 +116,6 @@ pub async fn remove_node(context: Context<'_>, request: &RemoveRequest) -> Resul
 pub(crate) async fn administrator(context: Context<'_>, named: Option<&Path>) -> Result<Client, NodeError> {
     let path = named.unwrap_or(Path::new(ADMIN_KUBECONFIG));
     let kubeconfig = context.host.read_text(path)?.ok_or_else(|| NodeError::NoNode { path: path.into() })?;
-    let kubeconfig = String::from_utf8_lossy(&kubeconfig);
     if let (None, Some(own)) = (named, this_node::api_server_endpoint(context.host)) {
         let server = local_url(&own);
         let connection = Connection { server: Some(&server), ..Connection::default() };

@@ -144,7 +144,7 @@ impl Invitations {
     /// someone else has uploaded meanwhile are kept.
     async fn forget_certificates(&self, context: Context<'_>, key: &CertificateKey) -> Result<(), Refusal> {
         let text = context.host.read_text(&self.kubeconfig).map_err(|e| Refusal::of(&e))?.unwrap_or_default();
-        let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await;
+        let client = Client::from_kubeconfig(&text, &Connection::default()).await;
         let client = client.map_err(|e| Refusal::of(&e))?;
         let forget = async {
             let found = client.find(&secret(KUBEADM_CERTS)?).await?;

@@ -90,12 +90,9 @@ fn search(
     Ok(())
 }
 
-/// Replaces the addresses. Bytes that are not UTF-8, as in a comment in Latin-1, stay as they are.
+/// Replaces the addresses.
 fn moved(content: &[u8], moves: &AddressMoves) -> Vec<u8> {
-    content
-        .utf8_chunks()
-        .flat_map(|chunk| [moves.apply(chunk.valid()).as_bytes(), chunk.invalid()].concat())
-        .collect()
+    host::text::edit(content, |part| moves.apply(part))
 }
 
 fn digest(content: &[u8]) -> String {

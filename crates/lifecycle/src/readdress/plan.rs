@@ -146,7 +146,7 @@ pub(super) async fn moved_client(
     server: Option<&str>,
 ) -> Option<Client> {
     let path = standstill::kubeconfig(context.host, None);
-    let text = moves.apply(&String::from_utf8_lossy(&context.host.read_text(&path).ok()??));
+    let text = moves.apply(&context.host.read_text(&path).ok()??);
     let client =
         Client::from_kubeconfig(&text, &Connection { server, ..Connection::default() }).await.ok()?;
     timeout(SERVER_TIMEOUT, client.health("/livez/ping")).await.ok()?.ok().map(|_| client)

@@ -54,14 +54,14 @@ impl Whereabouts {
 
     async fn compare(host: &dyn Observe, patience: Duration) -> Result<Self, ReaddressError> {
         let own = own_addresses(&host.network()?);
-        let Some(kubeconfig) = host.read_text(KUBELET_KUBECONFIG.as_ref())?.filter(|_| !own.is_empty())
+        let Some(kubeconfig) = host.read_lossy(KUBELET_KUBECONFIG.as_ref())?.filter(|_| !own.is_empty())
         else {
             return Ok(Self::default());
         };
         let ask = async {
-            let text = String::from_utf8_lossy(&kubeconfig);
-            let client =
-                Client::from_kubeconfig(&text, &Connection::default()).await.map_err(NodeError::Connect)?;
+            let client = Client::from_kubeconfig(&kubeconfig, &Connection::default())
+                .await
+                .map_err(NodeError::Connect)?;
             ReportedAddresses::observe(host, &client).await
         };
         let (reported, failure) = match timeout(patience, ask).await {

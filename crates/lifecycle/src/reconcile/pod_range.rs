@@ -50,9 +50,9 @@ pub(super) async fn follow(context: Context<'_>, node: &ThisNode) -> Result<Opti
     let has_moved = reported.lost_by_flannel(&own_addresses(&host.network()?)).is_some();
     let ranges = loop {
         // Without the file, Flannel has not run since the boot.
-        let Some(text) = host.read_text(subnet_file)? else { return Ok(None) };
+        let Some(text) = host.read_lossy(subnet_file)? else { return Ok(None) };
         let ranges = ranges_of(&node.object().await?);
-        let fits = has_ranges(&String::from_utf8_lossy(&text), &ranges);
+        let fits = has_ranges(&text, &ranges);
         if (has_moved || !fits) && !ranges.is_empty() && !is_restarted {
             restart_flannel(context, node, subnet_file).await?;
             is_restarted = true;

@@ -126,7 +126,7 @@ impl Evidence {
 /// The IDs of the keys that have signed the tokens of this node's Pods. An ID is the SHA-256 of the public key.
 pub(super) fn token_key_ids(host: &dyn Observe) -> BTreeSet<Vec<u8>> {
     let key_id = |path: PathBuf| {
-        let token = Secret::new(host.read_small_text(&path).ok()??);
+        let token = Secret::new(host.read_at_most(&path, host::SMALL_FILE_LIMIT).ok()??);
         let header = URL_SAFE_NO_PAD.decode(token.expose().split(|byte| *byte == b'.').next()?).ok()?;
         URL_SAFE_NO_PAD.decode(serde_json::from_slice::<Value>(&header).ok()?["kid"].as_str()?).ok()
     };

@@ -170,7 +170,7 @@ fn has_manifest_of_other_name(host: &dyn Observe, component: Component) -> bool 
 }
 
 fn damage(host: &dyn Observe, path: &Path, role: FileRole) -> Option<Damage> {
-    match host.read_text(path).map(|content| Secret::new(content.unwrap_or_default())) {
+    match host.read_at_most(path, host::TEXT_LIMIT).map(|content| Secret::new(content.unwrap_or_default())) {
         Ok(content) if content.expose().is_empty() => Some(Damage::Missing),
         Ok(content) => (!role.accepts(content.expose())).then_some(Damage::Unparsable),
         Err(HostError::File { source, .. }) if source.kind() == ErrorKind::IsADirectory => {

@@ -278,7 +278,7 @@ impl Files<'_> {
     fn signer_arguments(&mut self) -> Result<(), RotationError> {
         let component = Component::KubeControllerManager;
         let path = PathBuf::from(component.manifest());
-        let existing = String::from_utf8_lossy(&self.host.read(&path)?.unwrap_or_default()).into_owned();
+        let existing = self.host.read_text(&path)?.unwrap_or_default();
         let parse = |text: &str| Manifest::parse(text, component);
         let mut edited = existing.clone();
         for (argument, usual) in SIGNER_ARGUMENTS {

@@ -64,7 +64,7 @@ impl<'a> ControlPlaneNode<'a> {
         let server = local_url(&self.api_server);
         let text = self.context.host.read_text(Path::new(ADMIN_KUBECONFIG))?.ok_or(RotationError::NoNode)?;
         let connection = Connection { server: Some(&server), ..Connection::default() };
-        Ok(Client::from_kubeconfig(&String::from_utf8_lossy(&text), &connection).await?)
+        Ok(Client::from_kubeconfig(&text, &connection).await?)
     }
 
     /// Checks that the components of this node read the files that a rotation changes.

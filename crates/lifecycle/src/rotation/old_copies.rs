@@ -60,10 +60,9 @@ pub(super) fn warn_of_files(context: Context<'_>, record: &Record) {
             host.info(&place)
                 .ok()?
                 .filter(|info| info.kind == FileKind::File && info.size <= LARGEST_FILE)?;
-            host.read_text(&place).ok()?
+            host.read_lossy(&place).ok()?
         });
-        let Some(content) = found else { continue };
-        let text = String::from_utf8_lossy(&content);
+        let Some(text) = found else { continue };
         if record.token_keys.as_ref().is_some_and(|ids| has_token_of(&text, &ids.from)) {
             let advice = "restart the Pods that write it before `finish`, or use --restart-workloads";
             context.tell(Event::warning(format!(

@@ -231,9 +231,8 @@ async fn kubelet_client(host: &dyn Observe, trusted: Option<&Trusted<'_>>) -> Re
 
 /// The file with the CAs of the kubelet's clients.
 fn client_ca_file(host: &dyn Observe) -> PathBuf {
-    let config = host.read_text(&KubeletService::observe(host).config()).ok().flatten().unwrap_or_default();
-    let config =
-        yaml::parse(&String::from_utf8_lossy(&config)).map(|it| it.root.to_json()).unwrap_or_default();
+    let config = host.read_lossy(&KubeletService::observe(host).config()).ok().flatten().unwrap_or_default();
+    let config = yaml::parse(&config).map(|it| it.root.to_json()).unwrap_or_default();
     config["authentication"]["x509"]["clientCAFile"]
         .as_str()
         .filter(|path| !path.is_empty())

@@ -58,7 +58,7 @@ pub(super) fn is_limited(host: &dyn Observe, most: u64) -> bool {
 
 /// The number that follows `name` at the beginning of a line.
 fn number(host: &dyn Observe, file: &Path, name: &str) -> Option<u64> {
-    let text = String::from_utf8(host.read(file).ok()??).ok()?;
+    let text = host.read_lossy(file).ok()??;
     text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()
 }
 

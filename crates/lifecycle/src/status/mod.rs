@@ -139,7 +139,7 @@ pub(crate) async fn client(context: Context<'_>, request: &StatusRequest) -> Res
     let path = &request.kubeconfig;
     let text = context.host.read_text(path).map_err(|e| Diagnostic::of(&e).one_line())?;
     let text = text.ok_or_else(|| format!("{} does not exist", path.display()))?;
-    let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await;
+    let client = Client::from_kubeconfig(&text, &Connection::default()).await;
     client.map_err(|e| Diagnostic::of(&e).one_line())
 }
 

@@ -42,11 +42,11 @@ impl Bucket {
     ) -> Result<Self, StorageError> {
         let unusable = |path: &Path, reason| StorageError::Unusable { path: path.into(), reason };
         let path = access.credentials.ok_or(StorageError::NoCredentials)?;
-        let settings = Settings::parse(&String::from_utf8_lossy(read_named(host, path)?.expose()), bucket);
+        let settings = Settings::parse(read_named(host, path)?.expose(), bucket);
         let settings = settings.map_err(|reason| unusable(path, reason))?;
         let named = settings.authorities.as_ref().map(|name| path.parent().unwrap_or(path).join(name));
         let authorities = access.trust.or(named.as_deref()).map(|path| {
-            let all = Certificate::parse_all_pem(read_named(host, path)?.expose())
+            let all = Certificate::parse_all_pem(read_named(host, path)?.expose().as_bytes())
                 .map_err(|e| unusable(path, e.to_string()))?;
             Ok::<_, StorageError>(all.iter().map(|it| it.der().to_vec()).collect())
         });

@@ -42,7 +42,7 @@ pub enum KeyFault {
 
 impl SshFile {
     pub fn read(host: &dyn Observe, path: &Path) -> Result<Self, StorageError> {
-        let text = Secret::new(repaired(&String::from_utf8_lossy(read_named(host, path)?.expose())));
+        let text = Secret::new(repaired(read_named(host, path)?.expose()));
         let stored = Secret::new(host.read_at_most(path, SMALL_FILE_LIMIT)?.unwrap_or_default());
         // A pipe can be read only once.
         let info = host.canonical(path).ok().flatten().and_then(|it| host.info(&it).ok()?);
@@ -78,7 +78,7 @@ impl Drop for Provided<'_> {
 }
 
 fn repaired(text: &str) -> String {
-    let lines = text.trim_start_matches('\u{feff}').trim().lines();
+    let lines = text.trim().lines();
     lines.flat_map(|line| line.trim().split('\r')).flat_map(|line| [line.trim(), "\n"]).collect()
 }
 
@@ -121,8 +121,7 @@ mod tests {
     fn a_key_is_repaired_as_editors_damage_it() {
         let key = key(UNENCRYPTED);
         let with = |end: &str| key.replace('\n', end);
-        for text in [key.trim().into(), with("\r\n"), with("\r"), with(" \n  "), format!("\u{feff}\n{key}\n")]
-        {
+        for text in [key.trim().into(), with("\r\n"), with("\r"), with(" \n  "), format!("\n{key}\n")] {
             assert_eq!(repaired(&text), key, "{text:?}");
         }
     }

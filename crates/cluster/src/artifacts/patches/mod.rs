@@ -94,8 +94,8 @@ pub enum PatchFilesError {
         reason: Box<yaml::ParseError>,
     },
     /// A file is not text.
-    #[error("could not list patch files for path {}: the file {} is not UTF-8", quote(.directory), quote(.file))]
-    NotText { directory: String, file: String },
+    #[error("could not list patch files for path {}: {reason}", quote(.directory))]
+    NotText { directory: String, reason: host::text::NotText },
     /// A file looks like a patch, but would be ignored for its name.
     #[error("the file {} in {} would not be applied as a patch: {reason}", quote(.file), quote(.directory))]
     Misnamed { directory: String, file: String, reason: Ignored },
@@ -147,9 +147,8 @@ impl Patches {
                 Err(reason) => patches.report.ignored.push((name, reason)),
                 Ok(_) if file.content.is_empty() => patches.report.ignored.push((name, Ignored::Empty)),
                 Ok(PatchFileName { target, patch_type }) => {
-                    let text = String::from_utf8(file.content).map_err(|_| PatchFilesError::NotText {
-                        directory: directory.to_owned(),
-                        file: file.path.clone(),
+                    let text = host::text::decode(file.path.as_ref(), &file.content).map_err(|reason| {
+                        PatchFilesError::NotText { directory: directory.to_owned(), reason }
                     })?;
                     let documents = documents(directory, &file.path, &text)?;
                     patches.sets.push(PatchSet { target, patch_type, patches: documents });

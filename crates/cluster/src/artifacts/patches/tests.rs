@@ -67,7 +67,10 @@ fn a_file_that_cannot_be_read_is_named() {
         let file = PatchFile { path: "etcd.yaml".into(), content: content.into() };
         assert_eq!(Patches::parse("/p", vec![file], Release::newest()).unwrap_err().to_string(), expected);
     };
-    check(b"\xff\xfe", "could not list patch files for path \"/p\": the file \"etcd.yaml\" is not UTF-8");
+    check(
+        b"# \xe4",
+        "could not list patch files for path \"/p\": etcd.yaml:1: this line is not valid UTF-8; save the file as UTF-8",
+    );
     check(
         b"a: 1\n--- b\n",
         "could not list patch files for path \"/p\": could not split patches for data:\na: 1\n--- b\n\n: invalid Yaml \

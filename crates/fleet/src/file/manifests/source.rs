@@ -132,12 +132,11 @@ pub(super) fn files_below(host: &dyn Observe, path: &Path, depth: usize) -> Resu
     }
 }
 
-/// Reads a file of objects or values. UTF-16 becomes UTF-8.
+/// Reads a file of objects or values.
 pub(super) fn read_file(host: &dyn Observe, path: &Path) -> Result<Secret<Vec<u8>>, Fault> {
     let too_large =
         || user_file::fault(path, None, format!("it is larger than {} MiB", MANIFESTS_SIZE_LIMIT >> 20));
-    match host.read_text(path).map(|content| content.map(Secret::new)) {
-        Ok(Some(content)) if content.expose().len() > MANIFESTS_SIZE_LIMIT => Err(too_large()),
+    match host.read_at_most(path, MANIFESTS_SIZE_LIMIT as u64).map(|content| content.map(Secret::new)) {
         Ok(Some(content)) => Ok(content),
         Ok(None) => Err(user_file::fault(path, None, "there is no such file")),
         Err(error) if error.is_too_large() => Err(too_large()),
@@ -163,19 +162,8 @@ fn parse(reader: &mut StreamReader, path: &Path, content: &[u8]) -> Result<Vec<V
             "kustomize is not run; name its result instead: kubectl kustomize DIRECTORY >FILE".into(),
         ));
     }
-    let (text, encoding_fault) = match user_file::text(path, content) {
-        Ok(text) => (text, None),
-        Err(fault) => (user_file::text(path, String::from_utf8_lossy(content).as_bytes())?, Some(fault)),
-    };
-    let parsed = object_file::parse_next(reader, &text);
-    // A letter in another encoding does no harm in a comment.
-    let is_changed = |object: &Value| object.to_string().contains(char::REPLACEMENT_CHARACTER);
-    if let Some(fault) =
-        encoding_fault.filter(|_| !parsed.as_ref().is_ok_and(|all| !all.iter().any(is_changed)))
-    {
-        return Err(fault);
-    }
-    let mut objects = parsed.map_err(|error| match error {
+    let text = user_file::text(path, content)?;
+    let mut objects = object_file::parse_next(reader, &text).map_err(|error| match error {
         ObjectFileError::Yaml(error) => parse_fault(path, &error, "split it into several entries"),
         other => fault(other.to_string()),
     })?;

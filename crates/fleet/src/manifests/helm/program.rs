@@ -146,13 +146,10 @@ pub(super) fn run_with_limit(mut helm: Command, input: &str, limit: usize) -> Re
     if printed.len() > limit {
         return Err(HelmError::too_large());
     }
-    let text = |bytes| {
-        String::from_utf8(bytes).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned())
-    };
     Ok(HelmOutput {
         has_succeeded: status.success(),
-        printed: text(printed),
-        errors: text(errors.map_err(not_run)?),
+        printed: String::from_utf8_lossy_owned(printed),
+        errors: String::from_utf8_lossy_owned(errors.map_err(not_run)?),
     })
 }
 

@@ -44,9 +44,9 @@ pub(crate) fn check(
     server: &str,
     trusted: &[Certificate],
 ) -> Result<Option<Vec<Event>>, ExistingKubeconfigError> {
-    let Some(bytes) = host.read(path)? else { return Ok(None) };
+    let Some(text) = host.read_text(path)? else { return Ok(None) };
     let path = path.to_path_buf();
-    let existing = match Kubeconfig::parse(&String::from_utf8_lossy(&bytes)) {
+    let existing = match Kubeconfig::parse(&text) {
         Ok(existing) => existing,
         Err(source) => return Err(ExistingKubeconfigError::Malformed { path, source }),
     };

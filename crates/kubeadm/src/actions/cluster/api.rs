@@ -70,11 +70,10 @@ impl ApiAccess {
         path: &std::path::Path,
         server: Option<&str>,
     ) -> Result<Client, ChangeError> {
-        let bytes = host.read_text(path)?.ok_or_else(|| ChangeError::Missing {
+        let text = host.read_text(path)?.ok_or_else(|| ChangeError::Missing {
             path: path.into(),
             made_by: "kubeadm init phase kubeconfig admin",
         })?;
-        let text = String::from_utf8_lossy(&bytes);
         let connection = Connection { server, ..Connection::default() };
         Client::from_kubeconfig(&text, &connection)
             .await

@@ -37,11 +37,11 @@ pub(crate) fn objects(
     path: &Path,
     tokens: &[BootstrapTokenString],
 ) -> Result<Vec<Object>, ChangeError> {
-    let bytes = host
+    let text = host
         .read_text(path)?
         .ok_or(ChangeError::Missing { path: path.into(), made_by: "kubeadm init phase kubeconfig admin" })?;
     let bad = |reason: String| ChangeError::Content { path: path.into(), reason };
-    let admin = Kubeconfig::parse(&String::from_utf8_lossy(&bytes)).map_err(|e| bad(e.to_string()))?;
+    let admin = Kubeconfig::parse(&text).map_err(|e| bad(e.to_string()))?;
     let (_, cluster) =
         admin.current_cluster().ok_or_else(|| bad("its current context has no cluster".into()))?;
     let mut objects = cluster_info::objects(cluster.clone());

@@ -61,15 +61,15 @@ pub(crate) async fn grant_for_join(context: Context<'_>) {
 
 /// Whether a kubeconfig is for the cluster of these certificates. A binding in another cluster says nothing.
 fn trusts_ca_in(host: &dyn Observe, kubeconfig: &Path, directory: &Path) -> Option<bool> {
-    let read = |path: &Path| host.read_text(path).ok()?;
-    let parsed = Kubeconfig::parse(&String::from_utf8_lossy(&read(kubeconfig)?)).ok()?;
+    let read = |path: &Path| host.read_lossy(path).ok()?;
+    let parsed = Kubeconfig::parse(&read(kubeconfig)?).ok()?;
     let (_, cluster) = parsed.current_cluster()?;
     let trusted = match cluster.ca_file() {
         "" => cluster.ca_data(),
-        file => read(&kubeconfig.parent()?.join(file))?,
+        file => read(&kubeconfig.parent()?.join(file))?.into_bytes(),
     };
     let trusted = PublicKey::parse_all_pem(&trusted).ok()?;
-    let own = PublicKey::parse_all_pem(&read(&directory.join("ca.crt"))?).ok()?;
+    let own = PublicKey::parse_all_pem(read(&directory.join("ca.crt"))?.as_bytes()).ok()?;
     Some(own.iter().any(|key| trusted.contains(key)))
 }
 
@@ -77,7 +77,7 @@ fn trusts_ca_in(host: &dyn Observe, kubeconfig: &Path, directory: &Path) -> Opti
 async fn try_with(context: Context<'_>, kubeconfig: &Path) -> bool {
     let Ok(Some(text)) = context.host.read_text(kubeconfig) else { return false };
     let connection = Connection { request_timeout: LIMIT, ..Connection::default() };
-    let Ok(client) = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &connection).await else {
+    let Ok(client) = Client::from_kubeconfig(&text, &connection).await else {
         return false;
     };
     Poll::shared().retry(Deadline::after(LIMIT), async || grant(&client).await).await.unwrap_or(false)

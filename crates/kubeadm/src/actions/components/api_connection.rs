@@ -131,8 +131,7 @@ fn server_in(kubeconfig: &str) -> Option<String> {
 
 /// The text of a file; empty if there is none.
 fn read(host: &dyn Observe, path: Option<impl AsRef<Path>>) -> Result<String, HostError> {
-    let text = path.map(|path| host.read_text(path.as_ref())).transpose()?.flatten();
-    Ok(String::from_utf8_lossy(&text.unwrap_or_default()).into_owned())
+    Ok(path.map(|path| host.read_lossy(path.as_ref())).transpose()?.flatten().unwrap_or_default())
 }
 
 /// Fails if the API server authorizes requests for nobody, as when an admission webhook for all resources is down. A complaint then

@@ -40,9 +40,6 @@ pub enum UsersError {
     /// /etc/passwd or /etc/group does not exist.
     #[error("open {table}: no such file or directory")]
     NoTable { table: &'static str },
-    /// /etc/passwd or /etc/group is not UTF-8.
-    #[error("{table} is not UTF-8")]
-    NotText { table: &'static str },
     /// The existing entries conflict with the required users.
     #[error(transparent)]
     Tables(#[from] SystemUsersError),
@@ -107,13 +104,13 @@ fn give(host: &dyn Host, path: &Path, owner: &Owner) -> Result<(), HostError> {
     Ok(())
 }
 
-/// Reads login.defs, if it exists, and the user and group tables.
+/// Reads login.defs, if it exists, and the user and group tables. The tables have no encoding, so each byte becomes one character,
+/// which [`write`] reverses.
 pub(super) fn read(host: &dyn Observe) -> Result<(Option<String>, UserTables), UsersError> {
-    let login_defs = host.read(Path::new(LOGIN_DEFS)).ok().flatten();
-    let login_defs = login_defs.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    let login_defs = host.read_lossy(Path::new(LOGIN_DEFS)).ok().flatten();
     let read = |table: &'static str| -> Result<String, UsersError> {
         let bytes = host.read(Path::new(table))?.ok_or(UsersError::NoTable { table })?;
-        String::from_utf8(bytes).map_err(|_| UsersError::NotText { table })
+        Ok(bytes.into_iter().map(char::from).collect())
     };
     Ok((login_defs, UserTables { passwd: read(PASSWD)?, group: read(GROUP)? }))
 }
@@ -123,11 +120,31 @@ pub(super) fn read(host: &dyn Observe) -> Result<(Option<String>, UserTables), U
 fn write(host: &dyn Host, tables: &UserTables) -> Result<(), UsersError> {
     for (path, content) in [(GROUP, &tables.group), (PASSWD, &tables.passwd)] {
         let path = Path::new(path);
-        if host.read(path)?.as_deref() == Some(content.as_bytes()) {
+        let content: Vec<u8> = content.chars().map(|byte| byte as u8).collect();
+        if host.read(path)?.as_ref() == Some(&content) {
             continue;
         }
         let mode = host.info(path)?.map_or(0o644, |info| info.mode);
-        host.write_file(&FileSpec::new(path, mode, content.as_bytes()))?;
+        host.write_file(&FileSpec::new(path, mode, &content))?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::overlay::Overlay;
+    use crate::testbed::fake_host::FakeHost;
+
+    #[test]
+    fn names_in_any_encoding_keep_their_bytes() {
+        let passwd =
+            b"jo:x:1000:1000:J\xf6rg:/home/jo:/bin/sh\nzoe:x:1001:1000:Zo\xc3\xab:/home/zoe:/bin/sh\n";
+        let mut machine = FakeHost::ready();
+        machine.file(PASSWD, passwd).file(GROUP, "users:x:1000:\n");
+        let host = Overlay::over(&machine);
+        add(&host, &plan(&host).unwrap()).unwrap();
+        let written = host.read(Path::new(PASSWD)).unwrap().unwrap();
+        assert!(written.starts_with(passwd) && written.len() > passwd.len());
+    }
 }

@@ -12,12 +12,11 @@ use crate::actions::error::ChangeError;
 
 /// Points a kubeconfig to the certificate that the kubelet rotates. Returns whether the file changed.
 pub(crate) fn repoint(host: &dyn Host, path: &Path, certificate: &Path) -> Result<bool, ChangeError> {
-    let bytes = host.read(path)?.ok_or(ChangeError::Missing {
+    let text = host.read_text(path)?.ok_or(ChangeError::Missing {
         path: path.into(),
         made_by: "kubeadm init phase kubeconfig kubelet",
     })?;
     let bad = |reason: String| ChangeError::Content { path: path.into(), reason };
-    let text = String::from_utf8_lossy(&bytes);
     let mut kubelet = Kubeconfig::parse(&text).map_err(|e| bad(e.to_string()))?;
     kubelet
         .use_rotated_certificate(&path.display().to_string(), &certificate.display().to_string())
@@ -36,9 +35,9 @@ pub(crate) fn use_local_server(
     from: &str,
     local: &ApiEndpoint,
 ) -> Result<bool, ChangeError> {
-    let Some(bytes) = host.read(path)? else { return Ok(false) };
+    let Some(text) = host.read_text(path)? else { return Ok(false) };
     let bad = |reason: String| ChangeError::Content { path: path.into(), reason };
-    let mut kubelet = Kubeconfig::parse(&String::from_utf8_lossy(&bytes)).map_err(|e| bad(e.to_string()))?;
+    let mut kubelet = Kubeconfig::parse(&text).map_err(|e| bad(e.to_string()))?;
     let is_meant = kubelet.current_cluster().is_some_and(|(_, cluster)| cluster.server() == from);
     if !is_meant || from == local_url(local) {
         return Ok(false);

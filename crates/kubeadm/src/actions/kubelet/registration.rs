@@ -152,7 +152,7 @@ async fn kubelet_client(host: &dyn Observe) -> Result<Client, ChangeError> {
     let path = Path::new(KUBELET_KUBECONFIG);
     let missing = || ChangeError::Missing { path: path.into(), made_by: "kubeadm join phase kubelet-start" };
     let text = host.read_text(path)?.ok_or_else(missing)?;
-    let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &JOIN_CONNECTION).await;
+    let client = Client::from_kubeconfig(&text, &JOIN_CONNECTION).await;
     client.map_err(|source| ChangeError::Connect { kubeconfig: path.into(), source })
 }
 

@@ -48,10 +48,10 @@ pub fn service(flags: &[String]) -> Service {
 pub fn outdated(host: &dyn Observe) -> Result<Option<Service>, HostError> {
     let Some(windows) = host.windows() else { return Ok(None) };
     let Some((current, _)) = windows.service(KUBELET)? else { return Ok(None) };
-    let wanted = match host.read_text(Path::new(KUBELET_FLAGS_ENV))? {
+    let wanted = match host.read_lossy(Path::new(KUBELET_FLAGS_ENV))? {
         None => service(&[]),
         Some(text) => {
-            let flags = KubeletFlags::parse(&String::from_utf8_lossy(&text));
+            let flags = KubeletFlags::parse(&text);
             let flags = flags.as_ref().map(KubeletFlags::arguments).unwrap_or_default();
             // Since v1.35, the file of most nodes has no flags.
             Service { starts_at_boot: true, ..service(&flags) }

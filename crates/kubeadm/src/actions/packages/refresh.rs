@@ -186,7 +186,10 @@ impl Recovery<'_> {
         host.remove_file(to)?;
         Ok(match failure_of(self.manager.run(PackageAction::Fetch { url, to }))? {
             Some(_) => Err(format!("apt cannot download {url}")),
-            None => keys::parse_published(url, &host.read_small_text(to)?.unwrap_or_default()),
+            None => keys::parse_published(
+                url,
+                &host.read_at_most(to, host::SMALL_FILE_LIMIT)?.unwrap_or_default(),
+            ),
         })
     }
 

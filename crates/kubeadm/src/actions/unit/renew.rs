@@ -17,7 +17,8 @@ pub fn renew(host: &dyn Host) -> Result<(), HostError> {
     let mut is_changed = false;
     for (name, command) in OWN_UNITS.iter().filter_map(|unit| Some((unit.name, unit.command?))) {
         let path = Path::new(DIRECTORY).join(format!("{name}.service"));
-        let Some(text) = host.read(&path)?.and_then(|text| String::from_utf8(text).ok()) else { continue };
+        let Some(content) = host.read(&path)? else { continue };
+        let text = host::text::lossy(&content);
         let Some(former) = program_of(&text, command) else { continue };
         if program::stays(host, Path::new(former))? {
             continue;
@@ -26,8 +27,8 @@ pub fn renew(host: &dyn Host) -> Result<(), HostError> {
         if program != Path::new(former) {
             let [former, program] =
                 [former, &program.to_string_lossy()].map(|program| format!("=@{program} kubewright "));
-            let text = text.replace(&former, &program);
-            host.write_file(&FileSpec::new(&path, 0o644, text.as_bytes()))?;
+            let content = host::text::edit(&content, |part| part.replace(&former, &program));
+            host.write_file(&FileSpec::new(&path, 0o644, &content))?;
             is_changed = true;
         }
     }

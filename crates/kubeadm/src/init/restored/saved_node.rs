@@ -52,7 +52,7 @@ impl SavedNode {
     pub fn load(context: Context<'_>, config: &mut InitConfiguration) -> Result<Option<Self>, InitError> {
         let mut manifests = Vec::new();
         for component in Component::ALL {
-            let text = read_text(context, &restored::manifest(context, component))?;
+            let text = context.host.read_lossy(&restored::manifest(context, component))?;
             manifests.extend(text.and_then(|text| Some((Manifest::parse(&text, component)?, text))));
         }
         let api_server = manifests.iter().find(|(it, _)| it.component() == Component::KubeApiServer);
@@ -66,7 +66,7 @@ impl SavedNode {
         if config.local_api_endpoint.bind_port == i32::from(API_SERVER_PORT) {
             config.local_api_endpoint.bind_port = endpoint.bind_port;
         }
-        let cluster = match read_text(context, &restored::saved_configuration(context))? {
+        let cluster = match context.host.read_lossy(&restored::saved_configuration(context))? {
             Some(cluster) => {
                 let stored = StoredConfiguration { cluster, ..StoredConfiguration::default() };
                 let address = config.local_api_endpoint.advertise_address.parse().ok();
@@ -228,10 +228,6 @@ fn present_manifest(context: Context<'_>, saved: &Manifest) -> Result<Option<Str
     let component = saved.component();
     // 0.5.0 has given the etcd of a cluster that was hardened later a user, who could not read its keys.
     let is_usable = |present: Manifest| PodUser::of(&present).is_none() || PodUser::of(saved).is_some();
-    let text = read_text(context, component.manifest().as_ref())?;
+    let text = context.host.read_lossy(component.manifest().as_ref())?;
     Ok(text.filter(|text| Manifest::parse(text, component).is_some_and(is_usable)))
-}
-
-fn read_text(context: Context<'_>, path: &Path) -> Result<Option<String>, HostError> {
-    Ok(context.host.read_text(path)?.map(|text| String::from_utf8_lossy(&text).into_owned()))
 }

@@ -124,7 +124,7 @@ fn set_server(host: &dyn Host, path: PathBuf, server: &str) -> Result<(), Change
     let Some(text) = host.read_text(&path)? else {
         return Err(ChangeError::Missing { path, made_by: "kubeadm init phase kubeconfig kubelet" });
     };
-    let mut file = Kubeconfig::parse(&String::from_utf8_lossy(&text))
+    let mut file = Kubeconfig::parse(&text)
         .map_err(|e| ChangeError::Content { path: path.clone(), reason: e.to_string() })?;
     file.clusters.values_mut().for_each(|cluster| cluster.set_server(server));
     kubeconfig::write(host, &path, &file)

@@ -41,12 +41,12 @@ pub fn key_files(context: Context<'_>, certificates: &Path) -> Result<Vec<PathBu
 /// The providers of each resource, as an API server with this manifest has them. `None` if its file cannot be read.
 pub fn providers_of(host: &dyn Observe, api_server: &Manifest) -> Option<Vec<(String, Vec<Provider>)>> {
     let Some(path) = api_server.file(ENCRYPTION_ARGUMENT) else { return Some(Vec::new()) };
-    providers_by_resource(Secret::new(host.read_text(&path).ok()??).expose()).ok()
+    providers_by_resource(Secret::new(host.read_at_most(&path, host::TEXT_LIMIT).ok()??).expose()).ok()
 }
 
 /// The providers of each resource that a file names. The API server joins the lists of a resource that is named twice.
 pub fn providers_by_resource(file: &[u8]) -> Result<Vec<(String, Vec<Provider>)>, &'static str> {
-    let text = Secret::new(String::from_utf8_lossy(file).into_owned());
+    let text = Secret::new(host::text::lossy(file));
     let document = yaml::parse(text.expose()).map_err(|_| "it is not valid YAML")?.root.to_json();
     let entries = document["resources"]
         .as_array()

@@ -40,8 +40,7 @@ impl EtcdService {
         let mut settings = with_arguments(variables.chain(service.words().iter().skip(1).cloned()));
         let file = settings.file("config-file");
         if let Some(file) = &file {
-            let fields =
-                yaml::parse(&String::from_utf8_lossy(&host.read_text(file).ok()??)).ok()?.root.to_json();
+            let fields = yaml::parse(&host.read_lossy(file).ok()??).ok()?.root.to_json();
             let tables = [
                 ("", &fields),
                 ("", &fields["client-transport-security"]),

@@ -155,11 +155,11 @@ pub(super) fn client_ca_file(config: &Value) -> Option<&str> {
 
 /// A YAML file; null if it cannot be read.
 pub fn document(host: &dyn Observe, path: &Path) -> Value {
-    let text = host.read_small_text(path).unwrap_or_default().unwrap_or_default();
-    yaml::parse(&String::from_utf8_lossy(&text)).map(|it| it.root.to_json()).unwrap_or_default()
+    let content = host.read_at_most(path, host::SMALL_FILE_LIMIT).unwrap_or_default().unwrap_or_default();
+    yaml::parse(&host::text::lossy(&content)).map(|it| it.root.to_json()).unwrap_or_default()
 }
 
 /// A kubeconfig; `None` if it cannot be read.
 pub fn kubeconfig(host: &dyn Observe, path: impl AsRef<Path>) -> Option<Kubeconfig> {
-    Kubeconfig::parse(&String::from_utf8_lossy(&host.read_text(path.as_ref()).ok()??)).ok()
+    Kubeconfig::parse(&host.read_lossy(path.as_ref()).ok()??).ok()
 }

@@ -90,7 +90,7 @@ impl NodeFile {
 impl FileRole {
     /// Whether a content can serve in this role.
     pub fn accepts(self, content: &[u8]) -> bool {
-        let text = Secret::new(String::from_utf8_lossy(content).into_owned());
+        let text = Secret::new(host::text::lossy(content));
         let document = || yaml::parse(text.expose()).map(|it| it.root.to_json()).unwrap_or_default();
         match self {
             Self::Manifest(component) => {

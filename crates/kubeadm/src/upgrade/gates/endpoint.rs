@@ -21,9 +21,8 @@ pub(super) async fn check(scene: &Scene<'_>) -> GateResult {
         return Ok(Vec::new());
     };
     let expected = identity(scene.client).await?;
-    let kubeconfig = scene.context.host.read(layout::ADMIN_KUBECONFIG.as_ref());
+    let kubeconfig = scene.context.host.read_text(layout::ADMIN_KUBECONFIG.as_ref());
     let Ok(Some(kubeconfig)) = kubeconfig else { return Ok(Vec::new()) };
-    let kubeconfig = String::from_utf8_lossy(&kubeconfig);
     let (mut failures, mut others) = (Vec::new(), 0);
     for _ in 0..CONNECTIONS {
         let connection = Connection { server: Some(&url), ..Connection::default() };

@@ -54,12 +54,12 @@ pub(crate) fn check(host: &dyn Observe, config: &InitConfiguration) -> Vec<Findi
 
 /// The highest ID means "none" to the kernel, and a kubelet whose range reaches it does not start.
 fn check_subordinate_ids(host: &dyn Observe, path: &str) -> Option<Finding> {
-    let text = host.read_text(path.as_ref()).ok()??;
+    let text = host.read_lossy(path.as_ref()).ok()??;
     let end = |line: &str| {
         let (first, count) = line.trim().strip_prefix("kubelet:")?.split_once(':')?;
         first.parse::<u64>().ok()?.checked_add(count.parse().ok()?)
     };
-    String::from_utf8_lossy(&text).lines().filter_map(end).find(|end| *end > u64::from(u32::MAX))?;
+    text.lines().filter_map(end).find(|end| *end > u64::from(u32::MAX))?;
     Some(error(
         UpgradeCheck::SubordinateIds,
         format!(

@@ -96,6 +96,5 @@ pub(super) fn trust(context: Context<'_>, path: &str) -> Result<Trust, Failure> 
 
 fn text(context: Context<'_>, path: &str) -> Result<String, Failure> {
     let read = context.host.read_text(Path::new(path)).map_err(|e| Failure::of(&e))?;
-    let read = read.ok_or_else(|| usage(format!("{path} does not exist")))?;
-    Ok(String::from_utf8_lossy(&read).into_owned())
+    read.ok_or_else(|| usage(format!("{path} does not exist")))
 }

@@ -19,8 +19,7 @@ pub(super) fn facts(command: &Command<'_>, path: &Path) -> Result<Facts, Failure
     let (host, failed) = (command.context.host, |e: FleetError| Failure::of(&e));
     let missing =
         || usage(format!("{} does not exist", path.display()), "for an example: kubewright cluster example");
-    let content = host.read_text(path).map_err(|e| Failure::of(&e))?.ok_or_else(missing)?;
-    let text = document::text(path, content).map_err(failed)?;
+    let text = document::load(host, path).map_err(failed)?.ok_or_else(missing)?;
     let mut file = ClusterFile::parse(path, &text).map_err(failed)?;
     let release = command.context.release_for(&file.kubernetes_version);
     file.read_documents(path, &text, host, release).map_err(failed)?;

@@ -142,10 +142,10 @@ fn describe(command: &Command<'_>) -> Result<Described, Failure> {
 
 fn read(command: &Command<'_>, path: &str) -> Result<String, Failure> {
     let path = Path::new(path);
-    let content = command.context.host.read_text(path).map_err(|e| Failure::of(&e))?;
+    let text = document::load(command.context.host, path).map_err(|e| Failure::of(&e))?;
     let missing =
         || Failure::invalid(Code("cluster.usage"), format!("{} does not exist", path.display()), None);
-    document::text(path, content.ok_or_else(missing)?).map_err(|e| Failure::of(&e))
+    text.ok_or_else(missing)
 }
 
 fn from_kubeconfig(command: &Command<'_>, path: &str, login: &Login) -> Result<Described, Failure> {

@@ -40,7 +40,7 @@ fn merge_into_own(command: &Command<'_>, name: &str, added: &str) -> Result<Path
     // If the path is a symbolic link, replace its target and keep the link.
     let path = host.canonical(&wanted)?.unwrap_or(wanted);
     let refused = |reason| DevError::Kubeconfig { path: path.display().to_string(), reason };
-    let text = merged(host.read(&path)?.as_deref(), name, added).map_err(refused)?;
+    let text = merged(host.read_text(&path)?.as_deref(), name, added).map_err(refused)?;
     let file = FileSpec::new(&path, FILE_MODE, text.as_bytes());
     match host.info(&path)? {
         Some(info) => {
@@ -65,9 +65,8 @@ fn own_kubeconfig(environment: &Environment) -> Option<PathBuf> {
 }
 
 /// Adds the current cluster and user of `added` to the existing kubeconfig, under `name`.
-fn merged(existing: Option<&[u8]>, name: &str, added: &str) -> Result<String, String> {
-    let text = std::str::from_utf8(existing.unwrap_or_default()).map_err(|_| "it is not UTF-8".to_owned())?;
-    let mut own = Kubeconfig::parse(text).map_err(|e| e.to_string())?;
+fn merged(existing: Option<&str>, name: &str, added: &str) -> Result<String, String> {
+    let mut own = Kubeconfig::parse(existing.unwrap_or_default()).map_err(|e| e.to_string())?;
     let added = Kubeconfig::parse(added).map_err(|e| e.to_string())?;
     let (Some((_, cluster)), Some(user)) = (added.current_cluster(), added.current_user()) else {
         return Err("the cluster's own kubeconfig has no current context".into());
@@ -86,9 +85,8 @@ mod tests {
 
     #[test]
     fn clusters_that_were_there_stay() {
-        let own =
-            merged(Some(ADDED.replace("10.0.0.2", "10.0.0.1").as_bytes()), "kubewright-a", ADDED).unwrap();
-        let own = Kubeconfig::parse(&merged(Some(own.as_bytes()), "kubewright-b", ADDED).unwrap()).unwrap();
+        let own = merged(Some(&ADDED.replace("10.0.0.2", "10.0.0.1")), "kubewright-a", ADDED).unwrap();
+        let own = Kubeconfig::parse(&merged(Some(&own), "kubewright-b", ADDED).unwrap()).unwrap();
         assert_eq!(own.clusters.keys().collect::<Vec<_>>(), ["kubernetes", "kubewright-a", "kubewright-b"]);
         assert_eq!(own.clusters["kubernetes"].server(), "https://10.0.0.1:6443");
         assert_eq!(own.current_context, "kubewright-b");
@@ -97,8 +95,7 @@ mod tests {
 
     #[test]
     fn what_is_no_kubeconfig_is_left_alone() {
-        assert!(merged(Some(b"kind: Pod\n"), "a", ADDED).is_err());
-        assert_eq!(merged(Some(b"\xff\xfe"), "a", ADDED), Err("it is not UTF-8".into()));
+        assert!(merged(Some("kind: Pod\n"), "a", ADDED).is_err());
     }
 
     #[test]

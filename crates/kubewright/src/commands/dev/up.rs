@@ -182,7 +182,7 @@ fn configuration(command: &Command<'_>, needed: &str) -> Result<String, DevError
     let refused = |reason: String| DevError::Configuration { path: path.to_owned(), reason };
     let wished = command.context.host.read_text(Path::new(path)).map_err(|e| refused(e.to_string()))?;
     let wished = wished.ok_or_else(|| refused("there is no such file".into()))?;
-    configuration::merge(needed, &String::from_utf8_lossy(&wished)).map_err(refused)
+    configuration::merge(needed, &wished).map_err(refused)
 }
 
 #[cfg(test)]

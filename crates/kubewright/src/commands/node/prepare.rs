@@ -230,10 +230,13 @@ fn read_secret(command: &Command<'_>, flag: Name<str>) -> Result<Option<Secret<S
     if path.is_empty() {
         return Ok(None);
     }
-    let content = command.context.host.read_small_text(Path::new(path)).map_err(|e| Failure::of(&e))?;
+    let text = command
+        .context
+        .host
+        .read_text_at_most(Path::new(path), host::SMALL_FILE_LIMIT)
+        .map_err(|e| Failure::of(&e))?;
     let missing = || usage(&format!("{path} does not exist"), "name a file that has the password");
-    let content = Secret::new(content.ok_or_else(missing)?);
-    Ok(Some(Secret::new(String::from_utf8_lossy(content.expose()).into_owned())))
+    Ok(Some(Secret::new(text.ok_or_else(missing)?)))
 }
 
 pub(super) fn usage(message: &str, help: &str) -> Failure {

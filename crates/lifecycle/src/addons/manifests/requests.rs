@@ -365,6 +365,6 @@ impl Request for ReadApiAccess {
         let path = Path::new(ADMIN_KUBECONFIG);
         let kubeconfig =
             agent.context.host.read_text(path)?.ok_or_else(|| NodeError::NoNode { path: path.into() })?;
-        Ok((client.address(), String::from_utf8_lossy(&kubeconfig).into_owned()))
+        Ok((client.address(), kubeconfig))
     }
 }

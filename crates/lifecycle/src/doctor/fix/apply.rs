@@ -144,16 +144,18 @@ pub(super) fn perform(context: Context<'_>, notes: &mut Notes, fix: &Fix) -> Res
 /// Adds a parameter to [`PARAMETERS`], and keeps the other lines of that file.
 fn set_at_boot(context: Context<'_>, notes: &mut Notes, name: &str, value: &str) -> Result<(), FixError> {
     let path = Path::new(PARAMETERS);
-    let present = String::from_utf8_lossy(&context.host.read(path)?.unwrap_or_default()).into_owned();
-    let others = present.lines().filter(|line| line.split('=').next().map(str::trim) != Some(name));
-    let own = format!("{name} = {value}");
-    let text = Vec::from_iter(others.chain([own.as_str(), ""])).join("\n");
-    if text == present {
+    let present = context.host.read(path)?.unwrap_or_default();
+    let sets_it = |line: &[u8]| {
+        line.split(|byte| *byte == b'=').next().map(<[u8]>::trim_ascii) == Some(name.as_bytes())
+    };
+    let others = present.split_inclusive(|byte| *byte == b'\n').filter(|line| !sets_it(line));
+    let mut content: Vec<u8> = others.flat_map(|line| [line.trim_ascii_end(), b"\n"].concat()).collect();
+    content.extend(format!("{name} = {value}\n").bytes());
+    if content == present {
         return Ok(());
     }
-    let done =
-        Done::Restored { path: path.into(), digest: hash(text.as_bytes()), former: keep(context, path)? };
-    notes.make(context, done, || replace(context.host, FileSpec::new(path, 0o644, text.as_bytes())))
+    let done = Done::Restored { path: path.into(), digest: hash(&content), former: keep(context, path)? };
+    notes.make(context, done, || replace(context.host, FileSpec::new(path, 0o644, &content)))
 }
 
 /// Writes the lost files, and restarts their readers, also those that an interrupted run has left.

@@ -12,8 +12,7 @@ use kubeadm::actions::host::replacement::replace;
 
 /// The text of the API server's manifest; empty if there is none.
 pub(super) fn load_manifest(context: Context<'_>) -> Result<String, HostError> {
-    let content = context.host.read(Path::new(&Component::KubeApiServer.manifest()))?;
-    Ok(String::from_utf8_lossy(&content.unwrap_or_default()).into_owned())
+    Ok(context.host.read_text(Path::new(&Component::KubeApiServer.manifest()))?.unwrap_or_default())
 }
 
 pub(super) fn save_manifest(context: Context<'_>, component: Component, text: &str) -> Result<(), HostError> {

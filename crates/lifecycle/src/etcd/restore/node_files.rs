@@ -101,17 +101,15 @@ impl NodeFiles {
 
 /// Returns `None` for a second manifest of a component, which would compete with the restored one.
 fn moved_static_pod(file: SavedFile, moves: &AddressMoves) -> Option<SavedFile> {
-    let pod = yaml::parse(std::str::from_utf8(file.content.expose()).ok()?).ok()?.root.to_json();
+    let pod = yaml::parse(&host::text::lossy(file.content.expose())).ok()?.root.to_json();
     let is_component = Component::ALL.iter().any(|it| pod["metadata"]["name"] == it.name());
     (!is_component).then(|| moved(file, moves))
 }
 
 /// Gives a text the new host's address.
 fn moved(file: SavedFile, moves: &AddressMoves) -> SavedFile {
-    match std::str::from_utf8(file.content.expose()) {
-        Ok(text) => SavedFile { content: Secret::new(moves.apply(text).into_bytes()), ..file },
-        Err(_) => file,
-    }
+    let content = host::text::edit(file.content.expose(), |part| moves.apply(part));
+    SavedFile { content: Secret::new(content), ..file }
 }
 
 #[cfg(test)]

@@ -102,9 +102,10 @@ pub fn read_key(host: &dyn Observe, path: &Path) -> Result<BackupKey, SealError>
 }
 
 pub(crate) fn read_key_text(host: &dyn Observe, path: &Path) -> Result<Secret<String>, SealError> {
-    let text =
-        Secret::new(host.read_small_text(path)?.ok_or_else(|| SealError::Missing { path: path.into() })?);
-    Ok(Secret::new(String::from_utf8_lossy(text.expose()).into_owned()))
+    let content = host.read_at_most(path, host::SMALL_FILE_LIMIT)?.map(Secret::new);
+    let content = content.ok_or_else(|| SealError::Missing { path: path.into() })?;
+    // A key has only ASCII letters, so the encoding of a comment beside it must not stop a restore.
+    Ok(Secret::new(host::text::lossy(content.expose())))
 }
 
 /// Encrypts the files of [`of_node`].

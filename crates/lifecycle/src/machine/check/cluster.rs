@@ -18,7 +18,7 @@ pub(super) async fn fact(
 ) -> Result<Fact, NodeError> {
     let text = look.host.read_text(kubeconfig)?;
     let text = text.ok_or_else(|| NodeError::NoKubeconfig { path: kubeconfig.to_owned() })?;
-    let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?;
+    let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
     let failed =
         |source| NodeError::Api { context: "the nodes of the cluster cannot be read".into(), source };
     let name = look.host.facts()?.host_name.trim().to_lowercase();

@@ -19,13 +19,14 @@ const ALTERNATIVES: &str = "/etc/alternatives";
 /// Returns the steps that make SELinux permissive, now and after a reboot.
 pub(super) fn permissive(host: &dyn Observe) -> Result<Vec<Step>, PrepareError> {
     let mut steps = Vec::new();
-    let found = String::from_utf8_lossy(&host.read(Path::new(SELINUX))?.unwrap_or_default()).into_owned();
-    let edit = |line: &str| {
-        if line.trim() == "SELINUX=enforcing" { "SELINUX=permissive" } else { line }.to_owned() + "\n"
+    let found = host.read(Path::new(SELINUX))?.unwrap_or_default();
+    let edit = |line: &str| match line.trim() {
+        "SELINUX=enforcing" => line.replace("enforcing", "permissive"),
+        _ => line.into(),
     };
-    let wanted: String = found.lines().map(edit).collect();
-    if found.lines().any(|line| line.trim() == "SELINUX=enforcing") {
-        let content = Content::Made(wanted.into());
+    let wanted = host::text::edit(&found, |part| part.split_inclusive('\n').map(edit).collect());
+    if wanted != found {
+        let content = Content::Made(wanted);
         steps.push(Step::Write { path: SELINUX.into(), mode: 0o644, content });
     }
     if host.read(Path::new(SELINUX_ENFORCE))?.is_some_and(|mode| mode.trim_ascii() == b"1") {
@@ -83,15 +84,16 @@ mod tests {
 
     #[test]
     fn selinux_logs_now_and_after_the_next_boot() {
-        let config = "# This file controls SELinux.\nSELINUX=enforcing\nSELINUXTYPE=targeted\n";
+        let config =
+            |mode: &str| [b"# Gr\xf6\xdfe\nSELINUX=", mode.as_bytes(), b"\nSELINUXTYPE=targeted\n"].concat();
         let mut host = FakeHost::ready();
         assert!(permissive(&host).unwrap().is_empty());
-        host.file(SELINUX, config).file(SELINUX_ENFORCE, "1");
+        host.file(SELINUX, config("enforcing")).file(SELINUX_ENFORCE, "1");
         let steps = permissive(&host).unwrap();
         let [Step::Write { content: Content::Made(content), .. }, Step::Permit] = &steps[..] else {
             panic!("{steps:?}")
         };
-        assert_eq!(String::from_utf8_lossy(content), config.replace("enforcing", "permissive"));
+        assert_eq!(*content, config("permissive"));
         host.file(SELINUX, content).file(SELINUX_ENFORCE, "0");
         assert!(permissive(&host).unwrap().is_empty());
     }

@@ -28,10 +28,10 @@ pub(super) fn try_out(host: &dyn Host, facts: &Facts, steps: &[Step]) -> Result<
         .iter()
         .find_map(|step| if let Step::ConfigureRuntime(needs) = step { Some(needs) } else { None });
     let is_replaced = steps.iter().filter_map(Step::file).any(|path| path.ends_with(CONTAINERD));
-    let (Some(needs), Some(found), false) = (needs, host.read(Path::new(CONFIG))?, is_replaced) else {
+    let (Some(needs), Some(found), false) = (needs, host.read_lossy(Path::new(CONFIG))?, is_replaced) else {
         return Ok(());
     };
-    let wanted = needs.adapt(&String::from_utf8_lossy(&found)).map_err(unfit)?;
+    let wanted = needs.adapt(&found).map_err(unfit)?;
     host.write_file(&FileSpec::new(Path::new(DRAFT), 0o600, wanted.as_bytes()))?;
     let judged = effect::check(host, Path::new(DRAFT), !facts.is_in_use);
     host.remove_file(Path::new(DRAFT))?;

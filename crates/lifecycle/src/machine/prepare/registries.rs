@@ -39,7 +39,7 @@ pub struct Registries {
 /// Returns the steps that configure containerd for the registries in `file`.
 pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, PrepareError> {
     let unusable = |faults| PrepareError::Registries { path: file.to_owned(), faults };
-    let content = context.host.read_small_text(file)?.map(Secret::new);
+    let content = context.host.read_at_most(file, host::SMALL_FILE_LIMIT)?.map(Secret::new);
     let content =
         content.ok_or_else(|| unusable(vec![user_file::fault(file, None, "there is no such file")]))?;
     let Registries { hosts, warnings, .. } = parse_registries(file, content.expose()).map_err(unusable)?;

@@ -68,8 +68,7 @@ fn adapt(
     needs: Needs,
     path: &Path,
 ) -> Result<Option<(Needs, String)>, PrepareError> {
-    let found = host.read(path)?.unwrap_or_default();
-    let found = String::from_utf8_lossy(&found);
+    let found = host.read_text(path)?.unwrap_or_default();
     let unfit = |reason| PrepareError::RuntimeConfig { path: path.to_owned(), reason };
     let files = files::read(host, path, &found)?.map_err(unfit)?;
     let is_told = files.iter().any(|file| containerd::tells_of_registries(&file.document));
@@ -127,8 +126,7 @@ pub(super) async fn configure_other(
     // An unknown runtime is left to the administrator, and `init` checks it.
     let Some(known) = KnownRuntime::find(&runtime.version().await?.name) else { return Ok(Vec::new()) };
     let path = Path::new(known.config);
-    let found = host.read(path)?.unwrap_or_default();
-    let found = String::from_utf8_lossy(&found);
+    let found = host.read_text(path)?.unwrap_or_default();
     let unfit = |reason| PrepareError::RuntimeConfig { path: path.to_owned(), reason };
     let mut wanted = (known.with_sandbox)(host, &found, Release::newest().pause).map_err(unfit)?;
     if used != Some(CgroupDriver::Systemd) && !facts.is_in_use {

@@ -162,9 +162,9 @@ impl Step {
             }
             Self::ConfigureRuntime(needs) => {
                 let path = Path::new(containerd::CONFIG);
-                let found = host.read(path)?.unwrap_or_default();
+                let found = host.read_text(path)?.unwrap_or_default();
                 let unfit = |reason| PrepareError::RuntimeConfig { path: path.to_owned(), reason };
-                let wanted = needs.adapt(&String::from_utf8_lossy(&found)).map_err(unfit)?;
+                let wanted = needs.adapt(&found).map_err(unfit)?;
                 write_file(host, path, 0o644, wanted.as_bytes())?;
             }
             Self::Permit => host.act(Action::Enforce(false))?,

@@ -67,7 +67,7 @@ pub(super) async fn observe(
     kubeconfig: &Path,
 ) -> Result<Facts, NodeError> {
     let (host, driver) = (context.host, request.driver);
-    let config = host.read(Path::new(KUBELET_CONFIG))?;
+    let config = host.read_text(Path::new(KUBELET_CONFIG))?;
     let config = config.ok_or_else(|| NodeError::NoNode { path: KUBELET_CONFIG.into() })?;
     KubeletService::observe(host).require_config()?;
     refuse_flags(host, driver)?;
@@ -92,7 +92,7 @@ pub(super) async fn observe(
     Ok(Facts {
         node: this_node::name(context).await,
         runtime: runtime_config(host, &cri_socket, driver).await?,
-        kubelet: with_driver(KUBELET_CONFIG, &String::from_utf8_lossy(&config), driver)?,
+        kubelet: with_driver(KUBELET_CONFIG, &config, driver)?,
         cluster,
         cri_socket,
         kubelet_runs,
@@ -155,8 +155,7 @@ async fn runtime_config(
     let cri::Version { name, version, .. } = runtime.version().await?;
     let Some(known) = KnownRuntime::find(&name) else { return Err(NodeError::UnknownRuntime { name }) };
     let unfit = |reason| NodeError::RuntimeConfig { path: known.config, reason };
-    let text = host.read(Path::new(known.config))?.unwrap_or_default();
-    let former = String::from_utf8_lossy(&text).into_owned();
+    let former = host.read_text(Path::new(known.config))?.unwrap_or_default();
     let wanted = (known.with_driver)(&former, driver).map_err(unfit)?;
     if let Some(found) =
         (known.overridden)(host, &IntendedDriver { config: &wanted, driver, version: &version })?
@@ -179,7 +178,7 @@ async fn cluster_config(
 ) -> Result<Option<Edited>, NodeError> {
     let text = context.host.read_text(kubeconfig)?;
     let text = text.ok_or_else(|| NodeError::NoNode { path: kubeconfig.to_owned() })?;
-    let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?;
+    let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
     let path = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM).map_err(ApiError::from);
     let found = match path {
         Ok(path) => get_with_retry(context, &client, &path.named(CONFIG_MAP), api_server_timeout).await,

@@ -25,9 +25,8 @@ impl Exclusions {
         let files = host.list(&parts)?.unwrap_or_default().into_iter().map(|name| parts.join(name));
         let is_read = |file: &Path| file.extension().is_some_and(|extension| extension == "conf");
         for file in files.filter(|file| is_read(file)).chain([directory.join("needrestart.conf")]) {
-            let content = host.read_small_text(&file)?.unwrap_or_default();
-            let code =
-                String::from_utf8_lossy(&content).lines().map(without_comment).collect::<Vec<_>>().join("\n");
+            let content = host.read_lossy(&file)?.unwrap_or_default();
+            let code = content.lines().map(without_comment).collect::<Vec<_>>().join("\n");
             code.split(';').for_each(|statement| exclusions.add(statement));
         }
         Ok(exclusions)

@@ -3,8 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
-use host::Observe;
 use host::commands::DEFAULT_SEARCH_PATH;
+use host::{Observe, text};
 use kubeadm::actions::bundled::layout::{APART, LOCAL_PROGRAMS, search_path};
 use kubeadm::actions::host::kept_file::KeptFile;
 use kubeadm::actions::node::containerd::open_files;
@@ -68,7 +68,7 @@ fn units(
     let mut wanted = Vec::new();
     let mut is_redirected = false;
     for path in [&service.unit].into_iter().chain(&service.drop_ins) {
-        let text = String::from_utf8_lossy(&host.read(path)?.unwrap_or_default()).into_owned();
+        let content = host.read(path)?.unwrap_or_default();
         let line = |line: &str| {
             if line.trim_start().starts_with("ExecStart") {
                 line.replacen(&former, &new, 1)
@@ -76,16 +76,16 @@ fn units(
                 line.into()
             }
         };
-        let mut edited: String = text.split_inclusive('\n').map(line).collect();
-        is_redirected |= edited != text;
+        let mut edited = text::edit(&content, |part| part.split_inclusive('\n').map(line).collect());
+        is_redirected |= edited != content;
         let place = if *path == service.unit {
             // containerd finds its shim and runc by its search path.
             if directory != Path::new(LOCAL_PROGRAMS) {
-                edited =
-                    edited.replacen("[Service]\n", &format!("[Service]\n{}\n", search_path(directory)), 1);
+                let section = format!("[Service]\n{}\n", search_path(directory));
+                edited = text::edit(&edited, |part| part.replacen("[Service]\n", &section, 1));
             }
             format!("{NAME}.service").into()
-        } else if edited != text {
+        } else if edited != content {
             Path::new(&format!("{NAME}.service.d")).join(path.file_name().unwrap_or_default())
         } else {
             continue;
@@ -93,7 +93,7 @@ fn units(
         let place = Path::new(unit::DIRECTORY).join::<PathBuf>(place);
         // A unit that is replaced keeps its mode and its owner.
         let original = KeptFile::observe(host, if host.try_exists(&place)? { &place } else { path })?;
-        let mut file = KeptFile::new(original.as_ref().map_or(0o644, |it| it.mode), edited.into_bytes());
+        let mut file = KeptFile::new(original.as_ref().map_or(0o644, |it| it.mode), edited);
         file.owner = original.and_then(|it| it.owner);
         wanted.push((place, Some(file)));
     }

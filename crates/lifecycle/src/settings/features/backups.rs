@@ -72,8 +72,8 @@ impl BackupOrder {
         for ((name, wanted), path) in
             self.files().into_iter().skip(1).zip([credentials.as_ref(), trust.as_ref()])
         {
-            let found = path.map(|path| host.read_text(path)).transpose()?.flatten().map(Secret::new);
-            if found.as_ref().map(|it| it.expose().as_slice()) != wanted.map(String::as_bytes) {
+            let found = path.map(|path| host.read_lossy(path)).transpose()?.flatten().map(Secret::new);
+            if found.as_ref().map(Secret::expose) != wanted {
                 changes.push(file_change(format!("backup.{name}"), found.is_some(), wanted.is_some()));
             }
         }

@@ -91,7 +91,7 @@ pub(super) fn in_force(context: Context<'_>, memory: &Memory) -> Result<PatchFil
         return Ok(patches.clone());
     }
     let sent = files_below(context.host, &context.state_directory.join(SENT))?.unwrap_or_default();
-    let text = |PatchFile { path, content }| (path, String::from_utf8_lossy(&content).into_owned());
+    let text = |PatchFile { path, content }| (path, host::text::lossy(&content));
     Ok(sent.into_iter().map(text).collect())
 }
 

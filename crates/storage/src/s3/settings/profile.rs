@@ -21,7 +21,7 @@ impl Profile {
         if file.contains(UNSET) {
             return Err("it is not text; save it as UTF-8".into());
         }
-        let text = file.replace('\u{feff}', "").replace("\r\n", "\n").replace('\r', "\n");
+        let text = file.replace("\r\n", "\n").replace('\r', "\n");
         // s3cmd needs no heading.
         let is_of_profile =
             |line: &str| line.starts_with('[') || line.split([' ', '\t', '=']).next() == Some("access_key");

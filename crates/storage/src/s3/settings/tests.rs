@@ -89,7 +89,6 @@ fn each_tool_names_its_server_with_any_line_ends() {
     for text in texts {
         for line_end in ["\n", "\r\n", "\r", " \n\n"] {
             check(&text.replace('\n', line_end), OURS);
-            check(&format!("\u{feff}{}", text.replace('\n', line_end)), OURS);
         }
     }
 }

@@ -97,7 +97,7 @@ fn the_values_files_of_an_entry_have_at_most_24_mib() {
 
 #[test]
 fn the_digest_of_a_download_is_that_of_its_bytes() {
-    let content = [b"# Z\xfcrich\n", MAP.as_bytes()].concat();
+    let content = ["\u{feff}".as_bytes(), MAP.as_bytes()].concat();
     let digest = hex::encode(Sha256::digest(&content));
     let mut source = ManifestSource::from("https://example.org/a".to_owned());
     source

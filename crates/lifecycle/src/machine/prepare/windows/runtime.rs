@@ -59,9 +59,9 @@ conf_dir = '{networks}'
 /// Refuses a containerd that would not find the Pod network, whose DaemonSets use the same directories on all nodes.
 pub fn check_directories(host: &dyn Observe, service: &Service) -> Result<(), WindowsPrepareError> {
     let path = config_of(&service.command);
-    let text = host.read_text(&path)?.unwrap_or_default();
+    let text = host.read_lossy(&path)?.unwrap_or_default();
     let unfit = |reason| PrepareError::RuntimeConfig { path: native(&path).into(), reason };
-    let files = files::read(host, &path, &String::from_utf8_lossy(&text))?.map_err(unfit)?;
+    let files = files::read(host, &path, &text)?.map_err(unfit)?;
     let directory = |key| setting(&files, key).and_then(Item::as_str).filter(|it| !it.is_empty()).map(native);
     let default = |name| native(format!("{DEFAULT_DIRECTORY}/cni/{name}"));
     let plugins = match (directory("bin_dir"), setting(&files, "bin_dirs").and_then(Item::as_array)) {
