@@ -59,9 +59,7 @@ pub struct ClusterReport {
 }
 
 async fn client(context: Context<'_>, kubeconfig: &Path) -> Result<Client, ConformanceError> {
-    let text = context.host.read_text(kubeconfig)?;
-    let text = text.ok_or_else(|| ConformanceError::NoKubeconfig { path: kubeconfig.to_owned() })?;
-    Ok(Client::from_kubeconfig(&text, &Connection::default()).await?)
+    Ok(Client::open(context.host, kubeconfig, &Connection::default()).await?)
 }
 
 /// Removes what a killed run has left in a cluster, and returns the names of those objects.

@@ -20,8 +20,6 @@ pub enum ConformanceError {
     Connect(#[from] ConnectError),
     #[error(transparent)]
     Api(#[from] ApiError),
-    #[error("there is no kubeconfig {path}")]
-    NoKubeconfig { path: PathBuf },
     /// The bundle was created without the tests.
     #[error("{path} contains no conformance tests")]
     NoTests { path: PathBuf },
@@ -66,7 +64,6 @@ impl Explain for ConformanceError {
 
     fn code(&self) -> Code {
         match self {
-            Self::NoKubeconfig { .. } => Code("conformance.no-kubeconfig"),
             Self::NoTests { .. } => Code("conformance.no-tests"),
             Self::Pattern { .. } | Self::NothingSelected => Code("conformance.selection"),
             Self::Runtime { .. } => Code("conformance.runtime"),
@@ -80,7 +77,6 @@ impl Explain for ConformanceError {
 
     fn help(&self) -> Option<String> {
         Some(match self {
-            Self::NoKubeconfig { .. } => "name one with --kubeconfig".into(),
             Self::NoTests { .. } => {
                 "create a bundle that has them: kubewright bundle create --with conformance".into()
             }
@@ -110,10 +106,7 @@ impl Explain for ConformanceError {
 
     fn exit_status(&self) -> ExitStatus {
         match self {
-            Self::NoKubeconfig { .. }
-            | Self::NoTests { .. }
-            | Self::Pattern { .. }
-            | Self::NothingSelected => ExitStatus::Validation,
+            Self::NoTests { .. } | Self::Pattern { .. } | Self::NothingSelected => ExitStatus::Validation,
             Self::Busy { .. } => ExitStatus::Locked,
             Self::Unready { .. } | Self::Runtime { .. } => ExitStatus::Preflight,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),

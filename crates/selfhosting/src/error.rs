@@ -32,8 +32,6 @@ pub enum SelfHostingError {
     },
     #[error("{path} is not the manifest of a control-plane component")]
     Manifest { path: PathBuf },
-    #[error("there is no kubeconfig file {path}")]
-    NoKubeconfig { path: PathBuf },
     #[error(transparent)]
     Connect(#[from] ConnectError),
     #[error("{context}")]
@@ -92,7 +90,6 @@ impl Explain for SelfHostingError {
             | Self::Address { .. }
             | Self::Differs { .. }
             | Self::SeveralNodes { .. } => Code("selfhosting.unsuited"),
-            Self::NoKubeconfig { .. } => Code("kubeconfig.unusable"),
             Self::NotReady { .. } | Self::Silent { .. } => Code("selfhosting.not-ready"),
             Self::Host(_)
             | Self::Load(_)

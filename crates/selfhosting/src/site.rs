@@ -38,9 +38,7 @@ impl<'a> Site<'a> {
         limit: Duration,
     ) -> Result<Self, SelfHostingError> {
         let host = context.host;
-        let text = host.read_text(kubeconfig)?;
-        let text = text.ok_or_else(|| SelfHostingError::NoKubeconfig { path: kubeconfig.into() })?;
-        let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
+        let client = Client::open(host, kubeconfig, &Connection::default()).await?;
         let component = Component::KubeApiServer;
         let path = self_hosted::kept(context, component);
         let kept = host.read(&path)?.ok_or(SelfHostingError::NotSelfHosted)?;

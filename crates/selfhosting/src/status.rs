@@ -31,9 +31,7 @@ pub struct NodeStatus {
 
 /// Inspects all control-plane nodes.
 pub async fn status(context: Context<'_>, kubeconfig: &Path) -> Result<Vec<NodeStatus>, SelfHostingError> {
-    let text = context.host.read_text(kubeconfig)?;
-    let text = text.ok_or_else(|| SelfHostingError::NoKubeconfig { path: kubeconfig.into() })?;
-    let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
+    let client = Client::open(context.host, kubeconfig, &Connection::default()).await?;
     let failed = |source| SelfHostingError::Api { context: "cannot read the control-plane Pods", source };
     look(&client).await.map_err(failed)
 }

@@ -90,8 +90,7 @@ impl<'a> Simulation<'a> {
     ) -> Result<Self, SimulationError> {
         let path = &request.kubeconfig;
         let address = cluster_address(context.host, path)?;
-        let text = context.host.read_text(path)?.unwrap_or_default();
-        let client = Client::from_kubeconfig(&text, &patient()).await?;
+        let client = Client::open(context.host, path, &patient()).await?;
         let version = client.get_raw("/version").await?["gitVersion"].as_str().unwrap_or_default().to_owned();
         if request.nodes > 0 {
             invitation::check_endpoint(&client, &address).await?;

@@ -35,9 +35,7 @@ pub async fn label(
     kubeconfig: &Path,
     request: &LabelRequest,
 ) -> Result<Vec<Labelled>, ZoneError> {
-    let text = context.host.read_text(kubeconfig)?;
-    let text = text.ok_or_else(|| ZoneError::NoKubeconfig(kubeconfig.display().to_string()))?;
-    let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
+    let client = Client::open(context.host, kubeconfig, &Connection::default()).await?;
     let nodes = request.nodes.iter().map(|name| ("Node", name));
     let volumes = request.volumes.iter().map(|name| ("PersistentVolume", name));
     let mut planned = Vec::new();

@@ -70,8 +70,6 @@ pub struct Part {
 /// Why a `zone` command failed.
 #[derive(Debug, Error)]
 pub enum ZoneError {
-    #[error("there is no kubeconfig file {0}")]
-    NoKubeconfig(String),
     #[error(transparent)]
     Host(#[from] HostError),
     #[error(transparent)]
@@ -98,7 +96,6 @@ impl Explain for ZoneError {
 
     fn code(&self) -> Code {
         match self {
-            Self::NoKubeconfig(_) => Code("zone.no-kubeconfig"),
             Self::Label { .. } | Self::Moved { .. } => Code("zone.label"),
             Self::Host(_) | Self::Connect(_) | Self::Api(_) => self.inner_code(),
         }
@@ -106,9 +103,6 @@ impl Explain for ZoneError {
 
     fn help(&self) -> Option<String> {
         match self {
-            Self::NoKubeconfig(_) => {
-                Some("run it on a control-plane node, or name a file with --kubeconfig".into())
-            }
             Self::Moved { .. } => Some("create a new volume in the other zone, and copy the data".into()),
             Self::Label { .. } => {
                 Some("say where it is: add --zone, and --region if there are several".into())
@@ -118,18 +112,13 @@ impl Explain for ZoneError {
     }
 
     fn exit_status(&self) -> ExitStatus {
-        match self {
-            Self::NoKubeconfig(_) => ExitStatus::General,
-            _ => self.inner().map_or(ExitStatus::Validation, Explain::exit_status),
-        }
+        self.inner().map_or(ExitStatus::Validation, Explain::exit_status)
     }
 }
 
 /// Inspects a cluster without changing it.
 pub async fn zones(context: Context<'_>, kubeconfig: &Path) -> Result<Zones, ZoneError> {
-    let text = context.host.read_text(kubeconfig)?;
-    let text = text.ok_or_else(|| ZoneError::NoKubeconfig(kubeconfig.display().to_string()))?;
-    let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
+    let client = Client::open(context.host, kubeconfig, &Connection::default()).await?;
     Ok(observe::zones(context, &client).await?)
 }
 

@@ -1,10 +1,11 @@
 //! Requests to one API server.
 
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use host::Secret;
 use host::mutation::Mutation;
+use host::{Observe, Secret};
 use http::{Method, Request, StatusCode, Uri};
 use serde_json::{Value, json};
 
@@ -55,7 +56,18 @@ pub struct Client {
 }
 
 impl Client {
-    /// Creates a client without opening a connection.
+    /// Creates a client from a kubeconfig file, without opening a connection.
+    pub async fn open(
+        host: &dyn Observe,
+        kubeconfig: &Path,
+        connection: &Connection<'_>,
+    ) -> Result<Self, ConnectError> {
+        let text = host.read_text(kubeconfig)?.map(Secret::new);
+        let text = text.ok_or_else(|| ConnectError::Missing { path: kubeconfig.into() })?;
+        Self::from_kubeconfig(text.expose(), connection).await
+    }
+
+    /// Like [`Self::open`], with the text of a kubeconfig.
     pub async fn from_kubeconfig(
         kubeconfig: &str,
         connection: &Connection<'_>,

@@ -13,7 +13,13 @@ use crate::tls::{Distrust, distrust};
 /// A failure to create a client from a kubeconfig.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
-    /// The kubeconfig cannot be read.
+    /// The kubeconfig file does not exist.
+    #[error("open {path}: no such file or directory")]
+    Missing { path: std::path::PathBuf },
+    /// The kubeconfig file cannot be read.
+    #[error(transparent)]
+    Host(#[from] host::HostError),
+    /// The kubeconfig is not valid.
     #[error("the kubeconfig cannot be used: {reason}")]
     Kubeconfig { reason: String },
     /// The server address is not a valid URL.
@@ -34,12 +40,24 @@ pub enum ConnectError {
 }
 
 impl Explain for ConnectError {
+    fn inner(&self) -> Option<&dyn Explain> {
+        if let Self::Host(error) = self { Some(error) } else { None }
+    }
+
     fn code(&self) -> Code {
-        Code("kube.connect")
+        match self {
+            Self::Missing { .. } => Code("kubeconfig.unusable"),
+            Self::Host(error) => error.code(),
+            _ => Code("kube.connect"),
+        }
     }
 
     fn help(&self) -> Option<String> {
         Some(match self {
+            Self::Missing { .. } => {
+                "run the command on a control-plane node, or choose a file with --kubeconfig".into()
+            }
+            Self::Host(error) => return error.help(),
             Self::Plugin { hint: Some(hint), .. } => hint.clone(),
             Self::Plugin { hint: None, .. } => "check users[].user.exec in the kubeconfig".into(),
             _ => "check the kubeconfig: its current-context, server, certificate-authority-data and user"

@@ -182,6 +182,18 @@ impl ChangeError {
         move |source| Self::Api { context, source }
     }
 
+    /// Wraps the error of opening a client from a kubeconfig, which the command `made_by` creates.
+    pub(crate) fn opening(
+        kubeconfig: &std::path::Path,
+        made_by: &'static str,
+    ) -> impl FnOnce(ConnectError) -> Self {
+        move |error| match error {
+            ConnectError::Missing { path } => Self::Missing { path, made_by },
+            ConnectError::Host(error) => Self::Host(error),
+            source => Self::Connect { kubeconfig: kubeconfig.into(), source },
+        }
+    }
+
     /// Wraps the error of a certificate or key operation.
     pub fn pki<E>(context: impl Into<String>) -> impl FnOnce(E) -> Self
     where

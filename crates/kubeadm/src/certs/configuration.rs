@@ -123,8 +123,7 @@ fn existing_algorithm(host: &dyn Observe, certificates_dir: &str) -> Option<KeyA
 
 /// Returns `None` if the kubeconfig is missing or unusable.
 async fn client(context: Context<'_>, request: &CertsRequest) -> Option<Client> {
-    let text = context.host.read_text(&request.kubeconfig).ok()??;
-    Client::from_kubeconfig(&text, &Connection::default()).await.ok()
+    Client::open(context.host, &request.kubeconfig, &Connection::default()).await.ok()
 }
 
 /// Why the cluster's configuration is not used.

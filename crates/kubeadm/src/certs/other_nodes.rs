@@ -31,9 +31,8 @@ pub(super) async fn left_out(context: Context<'_>, kubeconfig: &Path) -> Vec<Str
 }
 
 async fn observe(context: Context<'_>, kubeconfig: &Path) -> Option<Vec<Serving>> {
-    let text = context.host.read_text(kubeconfig).ok()??;
     let connection = Connection { request_timeout: API_SERVER_TIMEOUT, ..Connection::default() };
-    let client = Client::from_kubeconfig(&text, &connection).await.ok()?;
+    let client = Client::open(context.host, kubeconfig, &connection).await.ok()?;
     // A warning about some nodes is better than none.
     let servers = api_servers::observe(context.host, &client).await.unwrap_or_else(|it| it.seen);
     let mut serving = Vec::new();

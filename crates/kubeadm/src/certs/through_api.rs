@@ -95,10 +95,6 @@ fn names(extended: &[ExtendedUsage]) -> Vec<&'static str> {
 }
 
 async fn open(context: Context<'_>, path: &Path) -> Result<Client, CertsError> {
-    let text = context.host.read_text(path)?.ok_or_else(|| ChangeError::Missing {
-        path: path.into(),
-        made_by: "kubeadm init phase kubeconfig admin",
-    })?;
-    let client = Client::from_kubeconfig(&text, &Connection::default()).await;
-    Ok(client.map_err(|source| ChangeError::Connect { kubeconfig: path.into(), source })?)
+    let client = Client::open(context.host, path, &Connection::default()).await;
+    Ok(client.map_err(ChangeError::opening(path, "kubeadm init phase kubeconfig admin"))?)
 }

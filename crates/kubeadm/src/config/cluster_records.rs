@@ -52,10 +52,9 @@ impl ClusterRecords {
         let (mut records, mut silent) = (Self::default(), Vec::new());
         let local = this_node::api_server_endpoint(context.host).map(|endpoint| local_url(&endpoint));
         for path in READERS {
-            let Ok(Some(text)) = context.host.read_text(Path::new(path)) else { continue };
             for server in [None].into_iter().chain(local.as_deref().map(Some)) {
                 let connection = Connection { server, ..Connection::default() };
-                let Ok(client) = Client::from_kubeconfig(&text, &connection).await else {
+                let Ok(client) = Client::open(context.host, Path::new(path), &connection).await else {
                     continue;
                 };
                 if !records.is_answered

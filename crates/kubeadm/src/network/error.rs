@@ -107,8 +107,6 @@ impl WindowsError {
 pub enum NetworkError {
     #[error(transparent)]
     Host(#[from] HostError),
-    #[error("open {path}: no such file or directory")]
-    NoKubeconfig { path: PathBuf },
     #[error(transparent)]
     Connect(#[from] ConnectError),
     #[error(transparent)]
@@ -200,7 +198,6 @@ impl Explain for NetworkError {
 
     fn code(&self) -> Code {
         Code(match self {
-            Self::NoKubeconfig { .. } => "network.kubeconfig",
             Self::Unknown { .. } => "network.unknown",
             Self::Download { .. } | Self::Changed { .. } | Self::Rendered { .. } => "network.no-manifest",
             Self::Manifest { .. } | Self::UnknownKind { .. } => "network.manifest",
@@ -229,7 +226,6 @@ impl Explain for NetworkError {
 
     fn help(&self) -> Option<String> {
         Some(match self {
-            Self::NoKubeconfig { .. } => "run the command on a control-plane node, or use --kubeconfig FILE".into(),
             Self::Unknown { .. } => {
                 let names: Vec<_> = CHOICES.iter().map(|choice| choice.name).collect();
                 format!("give the path of a manifest, or one of: {}", names.join(", "))

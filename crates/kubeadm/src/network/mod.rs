@@ -106,9 +106,7 @@ pub async fn status(
 }
 
 async fn open(context: Context<'_>, path: &Path) -> Result<Client, NetworkError> {
-    let missing = || NetworkError::NoKubeconfig { path: path.into() };
-    let text = context.host.read_text(path)?.ok_or_else(missing)?;
-    Ok(Client::from_kubeconfig(&text, &Connection::default()).await?)
+    Ok(Client::open(context.host, path, &Connection::default()).await?)
 }
 
 /// The configuration that the cluster stores.

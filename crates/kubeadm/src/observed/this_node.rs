@@ -72,13 +72,7 @@ pub fn has_kubelet_files(host: &dyn Observe) -> bool {
 
 /// This node's name: from the kubelet's user name at the API server, else from its certificate, else the host name.
 pub async fn name(context: Context<'_>) -> String {
-    let text = context.host.read_text(Path::new(KUBELET_KUBECONFIG)).ok().flatten();
-    if let Some(text) = &text
-        && let Some(name) = name_by_server(text).await
-    {
-        return name;
-    }
-    name_without_server(context.host)
+    name_by_server(context.host).await.unwrap_or_else(|| name_without_server(context.host))
 }
 
 /// This node's name: from the kubelet's certificate, else the host name.
@@ -89,8 +83,8 @@ pub fn name_without_server(host: &dyn Observe) -> String {
     host.facts().map(|facts| facts.host_name.to_lowercase()).unwrap_or_default()
 }
 
-async fn name_by_server(kubeconfig: &str) -> Option<String> {
-    let client = Client::from_kubeconfig(kubeconfig, &Connection::default()).await.ok()?;
+async fn name_by_server(host: &dyn Observe) -> Option<String> {
+    let client = Client::open(host, Path::new(KUBELET_KUBECONFIG), &Connection::default()).await.ok()?;
     let review = json!({
         "apiVersion": "authentication.k8s.io/v1",
         "kind": "SelfSubjectReview",

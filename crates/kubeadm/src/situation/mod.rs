@@ -217,6 +217,7 @@ pub async fn responding_server(host: &dyn Observe) -> Option<Client> {
 
 /// A client with the credentials of `admin.conf`, for this server or else for that of the file.
 pub async fn administrator(host: &dyn Observe, server: Option<&str>) -> Option<Client> {
-    let text = host.read_text(Path::new(ADMIN_KUBECONFIG)).ok()??;
-    Client::from_kubeconfig(&text, &Connection { server, ..Connection::default() }).await.ok()
+    Client::open(host, Path::new(ADMIN_KUBECONFIG), &Connection { server, ..Connection::default() })
+        .await
+        .ok()
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use cluster::api::internal::{InitConfiguration, Timeouts};
 use cluster::artifacts::layout;
-use cluster::kube::{Client, Connection, ObjectPath};
+use cluster::kube::{Client, ConnectError, Connection, ObjectPath};
 use serde_json::Value;
 
 use super::error::{ClusterError, UpgradeError};
@@ -26,14 +26,14 @@ pub(super) fn kubeconfig(context: Context<'_>, named: Option<&Path>) -> PathBuf 
 }
 
 pub(super) async fn connect(context: Context<'_>, kubeconfig: &Path) -> Result<Client, UpgradeError> {
-    let unusable = |reason: String| UpgradeError::Client { kubeconfig: kubeconfig.to_owned(), reason };
-    let missing = || {
-        let path = kubeconfig.display();
-        unusable(format!("failed to load admin kubeconfig: open {path}: no such file or directory"))
-    };
-    let text = context.host.read_text(kubeconfig)?.ok_or_else(missing)?;
-    let client = Client::from_kubeconfig(&text, &Connection::default()).await;
-    client.map_err(|e| unusable(host::Diagnostic::of(&e).one_line()))
+    Client::open(context.host, kubeconfig, &Connection::default()).await.map_err(|error| {
+        let reason = match error {
+            ConnectError::Host(error) => return error.into(),
+            ConnectError::Missing { .. } => format!("failed to load admin kubeconfig: {error}"),
+            _ => host::Diagnostic::of(&error).one_line(),
+        };
+        UpgradeError::Client { kubeconfig: kubeconfig.to_owned(), reason }
+    })
 }
 
 /// The configuration that the cluster stores, with this node's part filled in.

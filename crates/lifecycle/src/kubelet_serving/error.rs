@@ -1,7 +1,5 @@
 //! Errors of `certs kubelet-serving`.
 
-use std::path::PathBuf;
-
 use cluster::artifacts::certificates::SubjectError;
 use cluster::kube::{ApiError, ConnectError};
 use host::diagnostic::{ExitStatus, Fault};
@@ -17,8 +15,6 @@ use thiserror::Error;
 pub enum ServingError {
     #[error(transparent)]
     Host(#[from] HostError),
-    #[error("open {path}: no such file or directory")]
-    NoKubeconfig { path: PathBuf },
     /// The kubeconfig cannot be used.
     #[error(transparent)]
     Connect(#[from] ConnectError),
@@ -92,7 +88,6 @@ impl Explain for ServingError {
 
     fn code(&self) -> Code {
         match self {
-            Self::NoKubeconfig { .. } => Code("certs.kubeconfig"),
             Self::Subject(_) => Code("endpoint.address"),
             Self::OwnCertificate { .. } => Code("certs.own-serving"),
             Self::Verified { .. } | Self::NoServerPod { .. } | Self::UnconfirmedPod { .. } => {
@@ -113,9 +108,6 @@ impl Explain for ServingError {
 
     fn help(&self) -> Option<String> {
         match self {
-            Self::NoKubeconfig { .. } => {
-                Some("use the administrator's kubeconfig: --kubeconfig /etc/kubernetes/admin.conf".into())
-            }
             Self::Subject(_) => {
                 Some("correct it: kubectl --namespace kube-system edit configmap kubeadm-config".into())
             }

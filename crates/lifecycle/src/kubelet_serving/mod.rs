@@ -16,7 +16,7 @@ mod verdict;
 mod verifiers;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use cluster::api::internal::Timeouts;
 use cluster::kube::{ApiError, Client, Connection, ObjectPath};
@@ -189,9 +189,7 @@ async fn decide(
 }
 
 async fn open(context: Context<'_>, path: &Path) -> Result<Client, ServingError> {
-    let missing = || ServingError::NoKubeconfig { path: PathBuf::from(path) };
-    let text = context.host.read_text(path)?.ok_or_else(missing)?;
-    Ok(Client::from_kubeconfig(&text, &Connection::default()).await?)
+    Ok(Client::open(context.host, path, &Connection::default()).await?)
 }
 
 /// Reads the kubelets' CSRs, each with its API object, and the allowed names of all nodes.

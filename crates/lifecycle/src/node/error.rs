@@ -32,8 +32,6 @@ pub enum NodeError {
 
     #[error("this host is not a node of a cluster: {path} does not exist")]
     NoNode { path: PathBuf },
-    #[error("{path} does not exist")]
-    NoKubeconfig { path: PathBuf },
     #[error(transparent)]
     Connect(#[from] ConnectError),
     /// The API server rejected a request or was unreachable.
@@ -160,7 +158,6 @@ impl Explain for NodeError {
     fn code(&self) -> Code {
         match self {
             Self::NoNode { .. } => Code("node.none"),
-            Self::NoKubeconfig { .. } => Code("token.kubeconfig"),
             Self::Runtime(_) => Code("change.runtime"),
             Self::Flag { .. } => Code("node.flag"),
             Self::ClusterFirst { .. } => Code("node.cluster-first"),
@@ -207,9 +204,6 @@ impl Explain for NodeError {
             Self::KubeletArguments { .. } => "correct its kubeletExtraArgs in the cluster file".into(),
             Self::OldKernels { .. } => "upgrade their kernels, or keep the mode iptables".into(),
             Self::NoNode { .. } => "run the command on a node, as root".into(),
-            Self::NoKubeconfig { .. } => {
-                "copy /etc/kubernetes/admin.conf from a control-plane node, and name it with --kubeconfig".into()
-            }
             Self::Flag { path, .. } => format!("remove the flag from {}, and run the command again", path.display()),
             Self::ClusterFirst { wanted, .. } => {
                 format!("start on a control-plane node: kubewright node cgroup-driver migrate {wanted}")

@@ -115,16 +115,15 @@ pub async fn remove_node(context: Context<'_>, request: &RemoveRequest) -> Resul
 /// is live, because the control-plane endpoint may lead to the lost node.
 pub(crate) async fn administrator(context: Context<'_>, named: Option<&Path>) -> Result<Client, NodeError> {
     let path = named.unwrap_or(Path::new(ADMIN_KUBECONFIG));
-    let kubeconfig = context.host.read_text(path)?.ok_or_else(|| NodeError::NoNode { path: path.into() })?;
     if let (None, Some(own)) = (named, this_node::api_server_endpoint(context.host)) {
         let server = local_url(&own);
         let connection = Connection { server: Some(&server), ..Connection::default() };
-        let client = Client::from_kubeconfig(&kubeconfig, &connection).await?;
+        let client = Client::open(context.host, path, &connection).await?;
         if client.health(LIVEZ).await.is_ok_and(|(status, _)| status.is_success()) {
             return Ok(client);
         }
     }
-    Ok(Client::from_kubeconfig(&kubeconfig, &Connection::default()).await?)
+    Ok(Client::open(context.host, path, &Connection::default()).await?)
 }
 
 /// Removes the node's etcd member, if it has one. Refuses if the remaining members would lose quorum.

@@ -143,8 +143,7 @@ impl Invitations {
     /// Deletes the certificates that were uploaded with this key, and the token that owns them. Certificates that
     /// someone else has uploaded meanwhile are kept.
     async fn forget_certificates(&self, context: Context<'_>, key: &CertificateKey) -> Result<(), Refusal> {
-        let text = context.host.read_text(&self.kubeconfig).map_err(|e| Refusal::of(&e))?.unwrap_or_default();
-        let client = Client::from_kubeconfig(&text, &Connection::default()).await;
+        let client = Client::open(context.host, &self.kubeconfig, &Connection::default()).await;
         let client = client.map_err(|e| Refusal::of(&e))?;
         let forget = async {
             let found = client.find(&secret(KUBEADM_CERTS)?).await?;

@@ -62,9 +62,8 @@ impl<'a> ControlPlaneNode<'a> {
     /// A client of this node's API server, with the credentials that `admin.conf` has now.
     pub async fn client(&self) -> Result<Client, RotationError> {
         let server = local_url(&self.api_server);
-        let text = self.context.host.read_text(Path::new(ADMIN_KUBECONFIG))?.ok_or(RotationError::NoNode)?;
         let connection = Connection { server: Some(&server), ..Connection::default() };
-        Ok(Client::from_kubeconfig(&text, &connection).await?)
+        Ok(Client::open(self.context.host, Path::new(ADMIN_KUBECONFIG), &connection).await?)
     }
 
     /// Checks that the components of this node read the files that a rotation changes.

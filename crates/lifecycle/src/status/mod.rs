@@ -136,10 +136,7 @@ async fn within<T>(limit: Duration, look: impl Future<Output = Result<T, String>
 
 /// A client for the request's kubeconfig. It opens no connection yet.
 pub(crate) async fn client(context: Context<'_>, request: &StatusRequest) -> Result<Client, String> {
-    let path = &request.kubeconfig;
-    let text = context.host.read_text(path).map_err(|e| Diagnostic::of(&e).one_line())?;
-    let text = text.ok_or_else(|| format!("{} does not exist", path.display()))?;
-    let client = Client::from_kubeconfig(&text, &Connection::default()).await;
+    let client = Client::open(context.host, &request.kubeconfig, &Connection::default()).await;
     client.map_err(|e| Diagnostic::of(&e).one_line())
 }
 

@@ -70,14 +70,8 @@ impl ApiAccess {
         path: &std::path::Path,
         server: Option<&str>,
     ) -> Result<Client, ChangeError> {
-        let text = host.read_text(path)?.ok_or_else(|| ChangeError::Missing {
-            path: path.into(),
-            made_by: "kubeadm init phase kubeconfig admin",
-        })?;
-        let connection = Connection { server, ..Connection::default() };
-        Client::from_kubeconfig(&text, &connection)
-            .await
-            .map_err(|source| ChangeError::Connect { kubeconfig: path.into(), source })
+        let client = Client::open(host, path, &Connection { server, ..Connection::default() }).await;
+        client.map_err(ChangeError::opening(path, "kubeadm init phase kubeconfig admin"))
     }
 
     /// Creates the ClusterRoleBinding that gives `admin.conf` its permissions. Tries `admin.conf` itself first, which works if

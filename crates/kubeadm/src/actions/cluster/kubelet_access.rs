@@ -75,9 +75,8 @@ fn trusts_ca_in(host: &dyn Observe, kubeconfig: &Path, directory: &Path) -> Opti
 
 /// Any failure counts as "no".
 async fn try_with(context: Context<'_>, kubeconfig: &Path) -> bool {
-    let Ok(Some(text)) = context.host.read_text(kubeconfig) else { return false };
     let connection = Connection { request_timeout: LIMIT, ..Connection::default() };
-    let Ok(client) = Client::from_kubeconfig(&text, &connection).await else {
+    let Ok(client) = Client::open(context.host, kubeconfig, &connection).await else {
         return false;
     };
     Poll::shared().retry(Deadline::after(LIMIT), async || grant(&client).await).await.unwrap_or(false)

@@ -150,10 +150,8 @@ fn is_of_this_machine(host: &dyn Observe, node: &Value) -> bool {
 
 async fn kubelet_client(host: &dyn Observe) -> Result<Client, ChangeError> {
     let path = Path::new(KUBELET_KUBECONFIG);
-    let missing = || ChangeError::Missing { path: path.into(), made_by: "kubeadm join phase kubelet-start" };
-    let text = host.read_text(path)?.ok_or_else(missing)?;
-    let client = Client::from_kubeconfig(&text, &JOIN_CONNECTION).await;
-    client.map_err(|source| ChangeError::Connect { kubeconfig: path.into(), source })
+    let client = Client::open(host, path, &JOIN_CONNECTION).await;
+    client.map_err(ChangeError::opening(path, "kubeadm join phase kubelet-start"))
 }
 
 fn node_path(name: &str) -> Result<ObjectPath, ApiError> {

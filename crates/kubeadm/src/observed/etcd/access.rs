@@ -120,8 +120,6 @@ pub fn client_of(host: &dyn Observe, manifest: &Manifest) -> Result<Client, Etcd
 
 /// The endpoints of the members, if an API server is available to list them.
 async fn others(host: &dyn Observe) -> Option<Vec<String>> {
-    let text = host.read(Path::new(ADMIN_KUBECONFIG)).ok()??;
-    let text = String::from_utf8_lossy(&text).into_owned();
-    let cluster = kube::Client::from_kubeconfig(&text, &Connection::default()).await.ok()?;
+    let cluster = kube::Client::open(host, Path::new(ADMIN_KUBECONFIG), &Connection::default()).await.ok()?;
     stacked_etcd::endpoints(&cluster, API_LIMIT).await.ok()
 }

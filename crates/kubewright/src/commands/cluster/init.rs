@@ -149,9 +149,8 @@ fn read(command: &Command<'_>, path: &str) -> Result<String, Failure> {
 }
 
 fn from_kubeconfig(command: &Command<'_>, path: &str, login: &Login) -> Result<Described, Failure> {
-    let text = read(command, path)?;
     let objects = wait(async {
-        let client = Client::from_kubeconfig(&text, &Access::default()).await;
+        let client = Client::open(command.context.host, Path::new(path), &Access::default()).await;
         let client = client.map_err(|e| Failure::of(&e))?;
         Objects::read(&client).await.map_err(|e| Failure::of(&e))
     })??;

@@ -16,9 +16,7 @@ pub(super) async fn fact(
     look: &Look<'_>,
     kubeconfig: &Path,
 ) -> Result<Fact, NodeError> {
-    let text = look.host.read_text(kubeconfig)?;
-    let text = text.ok_or_else(|| NodeError::NoKubeconfig { path: kubeconfig.to_owned() })?;
-    let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
+    let client = Client::open(look.host, kubeconfig, &Connection::default()).await?;
     let failed =
         |source| NodeError::Api { context: "the nodes of the cluster cannot be read".into(), source };
     let name = look.host.facts()?.host_name.trim().to_lowercase();

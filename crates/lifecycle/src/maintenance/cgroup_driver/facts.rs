@@ -176,9 +176,7 @@ async fn cluster_config(
     has_control_plane: bool,
     api_server_timeout: Duration,
 ) -> Result<Option<Edited>, NodeError> {
-    let text = context.host.read_text(kubeconfig)?;
-    let text = text.ok_or_else(|| NodeError::NoNode { path: kubeconfig.to_owned() })?;
-    let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
+    let client = Client::open(context.host, kubeconfig, &Connection::default()).await?;
     let path = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM).map_err(ApiError::from);
     let found = match path {
         Ok(path) => get_with_retry(context, &client, &path.named(CONFIG_MAP), api_server_timeout).await,
