@@ -1,5 +1,6 @@
 //! The only reader of the process environment.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use cluster::artifacts::environment::is_proxy_variable;
@@ -56,6 +57,23 @@ pub fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
+/// The system-wide cache, for users without a home directory.
+pub const SYSTEM_CACHE: &str = "/var/cache/kubewright";
+
+/// The default cache directory: `$KUBEWRIGHT_CACHE`, or `kubewright` in the user's cache directory.
+pub fn default_cache_dir() -> PathBuf {
+    #[allow(clippy::disallowed_methods, reason = "this is the only reader")]
+    cache_dir(|name| std::env::var_os(name))
+}
+
+fn cache_dir(variable: impl Fn(&str) -> Option<OsString>) -> PathBuf {
+    let path = |name| variable(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    path("KUBEWRIGHT_CACHE")
+        .or_else(|| Some(path("XDG_CACHE_HOME")?.join("kubewright")))
+        .or_else(|| Some(path("HOME")?.join(".cache/kubewright")))
+        .unwrap_or_else(|| PathBuf::from(SYSTEM_CACHE))
+}
+
 /// Sets up failpoints for campaigns. `KUBEWRIGHT_TRACE` is the file in which mutations are traced, and `KUBEWRIGHT_KILL` the
 /// point at which the process dies. `KUBEWRIGHT_PAUSE` is the point at which it waits until `<trace>.paused` is removed.
 #[cfg(feature = "failpoints")]
@@ -76,5 +94,22 @@ pub struct SystemClock;
 impl Clock for SystemClock {
     fn now(&self) -> jiff::Timestamp {
         jiff::Timestamp::now()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cache_is_where_the_most_specific_variable_says() {
+        let check = |variables: &[(&str, &str)], expected: &str| {
+            let find = |name: &str| variables.iter().find(|(known, _)| *known == name);
+            assert_eq!(cache_dir(|name| find(name).map(|(_, value)| value.into())), PathBuf::from(expected));
+        };
+        check(&[("KUBEWRIGHT_CACHE", "/a"), ("XDG_CACHE_HOME", "/b"), ("HOME", "/c")], "/a");
+        check(&[("XDG_CACHE_HOME", "/b"), ("HOME", "/c")], "/b/kubewright");
+        check(&[("KUBEWRIGHT_CACHE", ""), ("HOME", "/c")], "/c/.cache/kubewright");
+        check(&[], "/var/cache/kubewright");
     }
 }

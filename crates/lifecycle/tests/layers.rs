@@ -10,7 +10,7 @@
 mod sources;
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use sources::{code_of, sources};
@@ -143,6 +143,29 @@ fn no_crate_depends_on_one_above_it() {
         let above: Vec<_> = used.filter(|used| crates[..place].contains(used)).collect();
         assert!(above.is_empty(), "{name} uses {above:?}");
     }
+}
+
+#[test]
+fn only_the_dev_commands_and_compiled_bundles_use_the_crate_dev() {
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    // `main.rs` starts the helper processes of machines.
+    let allowed = ["commands/bundle/compiled.rs", "commands/components.rs", "commands/dev", "main.rs"];
+    let allowed = allowed.map(|path| crates.join("kubewright/src").join(path));
+    let library = fs::read_to_string(crates.join("dev/src/lib.rs")).unwrap();
+    let modules = library.lines().filter_map(|line| line.strip_prefix("pub mod ")?.strip_suffix(';'));
+    let paths: Vec<String> =
+        modules.map(|module| format!("dev::{module}")).chain(["use dev".into()]).collect();
+    let uses_dev = |file: &PathBuf| {
+        let code = code_of(&fs::read_to_string(file).unwrap());
+        paths.iter().any(|path| code.contains(path))
+    };
+    let mut users = sources(&crates);
+    users.retain(|file| !file.starts_with(crates.join("dev")) && uses_dev(file));
+    for path in &allowed {
+        assert!(users.iter().any(|file| file.starts_with(path)), "{} needs no exception", path.display());
+    }
+    users.retain(|file| !allowed.iter().any(|path| file.starts_with(path)));
+    assert!(users.is_empty(), "{users:?}");
 }
 
 /// Returns the top-level modules that a source file refers to.

@@ -1,10 +1,11 @@
 //! What `bundle create` and `dev` share about the components that they compile or download.
 
-use dev::components::{ComponentsError, HostPackagesError, releases, tree_archive_name};
+use dev::components::{ComponentsError, HostPackagesError, tree_archive_name};
 use host::facts::architecture;
 use host::{Code, Explain};
 
 use super::Failure;
+use crate::render::Progress;
 
 /// The code of every [`ComponentsError`].
 pub const CODE: Code = Code("dev.components");
@@ -46,10 +47,16 @@ pub fn help(error: &ComponentsError) -> Option<String> {
     }
 }
 
-/// The tag of the named release, or of the newest one if `named` is empty.
-pub fn named_version(named: &str) -> String {
-    match named {
-        "" => releases().next().unwrap_or_default(),
-        named => format!("v{}", named.trim_start_matches('v')),
+impl dev::progress::Progress for Progress {
+    fn tell(&mut self, line: &str) {
+        Progress::tell(self, line);
+    }
+
+    fn announce(&mut self, line: &str) {
+        Progress::announce(self, line);
+    }
+
+    fn advance(&mut self, line: &str) {
+        Progress::advance(self, line);
     }
 }

@@ -45,7 +45,6 @@ use std::io::{self, BufRead};
 use std::path::Path;
 use std::process::ExitCode;
 
-use ::dev::progress::Progress;
 use host::watched::WatchedHost;
 use host::{Code, Host, Observe};
 use kubeadm::config::release_choice::Acting;
@@ -58,7 +57,7 @@ use serde_json::{Value, json};
 use crate::cli::task::Task;
 use crate::cli::{Invocation, names};
 use crate::env::{Surroundings, SystemClock};
-use crate::render::{self, JsonReporter, TextProgress, TextReporter};
+use crate::render::{self, JsonReporter, Progress, TextReporter};
 
 pub use failure::Failure;
 use remaining::{Collector, Remaining};
@@ -219,10 +218,10 @@ impl Command<'_> {
     }
 
     /// Returns a progress display for work that other programs do.
-    pub fn progress(&self) -> Box<dyn Progress> {
+    pub fn progress(&self) -> Progress {
         match self.output {
-            Output::Text => Box::new(TextProgress::begin()),
-            Output::Json => Box::new(JsonReporter::new(&operation(self.invocation))),
+            Output::Text => Progress::text(),
+            Output::Json => Progress::json(&operation(self.invocation)),
         }
     }
 

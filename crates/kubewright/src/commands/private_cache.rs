@@ -2,13 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use dev::components::{SYSTEM_CACHE, default_cache_dir};
 use host::{Code, HostError, Observe, ShellWord};
 use kubeadm::Context;
 use kubeadm::observed::private_place::exposed;
 
 use super::Failure;
-use crate::env::variable;
+use crate::env::{SYSTEM_CACHE, default_cache_dir, variable};
 
 const VARIABLE: &str = "KUBEWRIGHT_CACHE";
 /// The sticky bit, which marks shared directories such as `/tmp`.

@@ -1,13 +1,13 @@
 //! Shows the progress of many hosts at once: one updating line for each host on a terminal, plain lines in a log.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{IsTerminal, stdout};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-use dev::progress::Screen;
 use serde_json::Value;
 
-use super::output::{print_as_is, visible};
+use super::output::{has_status, print, show_status};
 
 /// At most this many hosts have a status line. The others are only counted.
 const LINES: usize = 16;
@@ -17,8 +17,9 @@ pub struct HostLines {
     begin: Instant,
     /// The length of the longest host name.
     width: usize,
-    screen: Screen,
-    /// Writes to the screen.
+    /// Whether the output is a log, which has no status lines.
+    is_log: bool,
+    /// Prints a line that stays.
     write: fn(&str),
     state: Mutex<State>,
 }
@@ -28,8 +29,6 @@ pub struct HostLines {
 struct State {
     /// The current work of each host, by host name.
     working: BTreeMap<String, Work>,
-    /// The number of status lines on the screen, which the next update replaces.
-    drawn: usize,
     /// The warnings that were printed, each with its host. Several phases may give the same one.
     warnings: BTreeSet<(String, String)>,
 }
@@ -43,9 +42,10 @@ struct Work {
 
 impl HostLines {
     /// Starts the clock.
-    pub fn begin<'a>(hosts: impl Iterator<Item = &'a str>, screen: Screen) -> Self {
+    pub fn begin<'a>(hosts: impl Iterator<Item = &'a str>) -> Self {
         let width = hosts.map(str::len).max().unwrap_or_default();
-        Self { begin: Instant::now(), width, screen, write: print_as_is, state: Mutex::default() }
+        let is_log = !stdout().is_terminal() || !has_status();
+        Self { begin: Instant::now(), width, is_log, write: print, state: Mutex::default() }
     }
 
     /// Records that a host has begun an action.
@@ -53,7 +53,7 @@ impl HostLines {
         self.change(|state| {
             let work = Work { action: action.into(), detail: String::new(), begin: Instant::now() };
             state.working.insert(host.into(), work);
-            if self.screen == Screen::Log { self.line(host, action) } else { String::new() }
+            if self.is_log { self.line(host, action) } else { String::new() }
         });
     }
 
@@ -77,7 +77,7 @@ impl HostLines {
                 return String::new();
             }
             work.detail.clone_from(&detail);
-            let is_shown = is_lasting || self.screen == Screen::Log;
+            let is_shown = is_lasting || self.is_log;
             if is_shown { self.line(host, &format!("  {detail}")) } else { String::new() }
         });
     }
@@ -99,25 +99,20 @@ impl HostLines {
 
     fn line(&self, host: &str, text: &str) -> String {
         let (seconds, width) = (self.begin.elapsed().as_secs(), self.width);
-        visible(&format!("{seconds:>4} s  {host:width$}  {text}\n")).into_owned()
+        format!("{seconds:>4} s  {host:width$}  {text}\n")
     }
 
     /// Applies `change` and redraws. The text that `change` returns is printed permanently, above the status lines.
     fn change(&self, change: impl FnOnce(&mut State) -> String) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let lasting = change(&mut state);
-        let Screen::Terminal { width } = self.screen else { return (self.write)(&lasting) };
-        let moving = self.moving(&state, width);
-        let up = match state.drawn {
-            0 => String::new(),
-            lines => format!("\x1b[{lines}F\x1b[J"),
-        };
-        state.drawn = moving.len();
-        (self.write)(&format!("{up}{lasting}{}", moving.concat()));
+        if !self.is_log {
+            show_status(&self.status_lines(&state).join("\n"));
+        }
+        (self.write)(&lasting);
     }
 
-    /// The status lines, truncated so that none wraps.
-    fn moving(&self, state: &State, width: usize) -> Vec<String> {
+    fn status_lines(&self, state: &State) -> Vec<String> {
         let line = |(host, work): (&String, &Work)| {
             let Work { action, detail, begin } = work;
             let joint = if detail.is_empty() { "" } else { ": " };
@@ -131,9 +126,7 @@ impl HostLines {
         if let Some(more) = state.working.len().checked_sub(LINES).filter(|more| *more > 0) {
             lines.push(format!("        and {more} others"));
         }
-        // A line that fills the last column would take two rows.
-        let fit = |line: String| visible(&line).chars().take(width.saturating_sub(1)).chain(['\n']).collect();
-        lines.into_iter().map(fit).collect()
+        lines
     }
 }
 
@@ -143,23 +136,25 @@ mod tests {
 
     use super::*;
 
-    fn lines(screen: Screen) -> HostLines {
-        HostLines { write: |_| {}, ..HostLines::begin(["cp1", "w1"].into_iter(), screen) }
+    fn lines() -> HostLines {
+        HostLines { is_log: true, write: |_| {}, ..HostLines::begin(["cp1", "w1"].into_iter()) }
     }
 
     #[test]
-    fn moving_lines_fit_and_say_what_is_awaited() {
-        let lines = lines(Screen::Terminal { width: 40 });
+    fn a_status_line_says_what_is_awaited() {
+        let lines = lines();
         lines.begun("w1", "join as a worker node");
         lines.event("w1", &json!({ "event": "waiting", "for": "cp1", "cause": "connection\nrefused" }));
         let state = lines.state.lock().unwrap();
-        assert_eq!(lines.moving(&state, 40), ["   0 s  w1   join as a worker node: wai\n"]);
-        assert_eq!(state.drawn, 1);
+        assert_eq!(
+            lines.status_lines(&state),
+            ["   0 s  w1   join as a worker node: waiting for cp1: connection refused"]
+        );
     }
 
     #[test]
     fn a_warning_is_shown_once_for_each_host() {
-        let lines = lines(Screen::Log);
+        let lines = lines();
         for (host, shown) in [("cp1", "warning: a"), ("cp1", ""), ("w1", "warning: a")] {
             lines.begun(host, "join");
             lines.event(host, &json!({ "event": "warning", "message": "a" }));
@@ -169,16 +164,15 @@ mod tests {
 
     #[test]
     fn many_hosts_do_not_fill_the_screen() {
-        let lines = lines(Screen::Terminal { width: 80 });
+        let lines = lines();
         (0..20).for_each(|number| lines.begun(&format!("w{number}"), "join"));
         let state = lines.state.lock().unwrap();
-        assert_eq!(lines.moving(&state, 80).last().map(String::as_str), Some("        and 4 others\n"));
-        assert_eq!(state.drawn, LINES + 1);
+        assert_eq!(lines.status_lines(&state)[LINES..], ["        and 4 others"]);
     }
 
     #[test]
     fn a_log_has_a_line_for_each_thing_that_is_new() {
-        let lines = lines(Screen::Log);
+        let lines = lines();
         lines.begun("w1", "join");
         lines.event("w1", &json!({ "event": "started", "phase": "kubelet-start/a" }));
         assert_eq!(lines.state.lock().unwrap().working["w1"].detail, "kubelet-start");

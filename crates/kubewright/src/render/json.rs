@@ -1,6 +1,5 @@
 //! Prints events as JSON lines. Only available under the name `kubewright`.
 
-use dev::progress::Progress;
 use jiff::Timestamp;
 use kubeadm::Reporter;
 use kubeadm::context::event::{Event, Item, PhaseEvent};
@@ -30,6 +29,11 @@ impl JsonReporter {
         self.line(json!({ "event": "report", "report": report }));
     }
 
+    /// Prints a line of progress.
+    pub fn notice(&self, message: &str) {
+        self.line(json!({ "event": "notice", "message": message }));
+    }
+
     /// Prints an event of a remote host. The event keeps its fields, except that those in `HEAD` are set here.
     pub fn on(&self, host: &str, event: Value) {
         let mut fields = Map::from_iter([("host".to_owned(), host.into())]);
@@ -48,12 +52,6 @@ impl JsonReporter {
             line.extend(fields);
         }
         print(&format!("{}\n", Value::Object(line)));
-    }
-}
-
-impl Progress for JsonReporter {
-    fn tell(&mut self, message: &str) {
-        self.line(json!({ "event": "notice", "message": message }));
     }
 }
 

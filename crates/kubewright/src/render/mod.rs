@@ -28,7 +28,7 @@ use std::io::{IsTerminal, stdout};
 
 use output::print_as_is;
 pub use output::{lost, prepare_for_secret, print, print_error};
-pub use progress::TextProgress;
+pub use progress::Progress;
 
 use kubeadm::context::event::{Event, Notice};
 use kubeadm::{CalledAs, Difference, Reporter};

@@ -5,16 +5,16 @@
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use host::os_text::os_text;
+use indicatif::{ProgressBar, ProgressStyle};
 use kubeadm::{CalledAs, Difference};
 
 /// The first error in writing to standard output.
 static LOST: OnceLock<io::Error> = OnceLock::new();
-/// Whether the cursor stands behind a line of progress, which another thread may have drawn.
-static SHOWS_PROGRESS: Mutex<bool> = Mutex::new(false);
-const ERASE_LINE: &str = "\r\x1b[K";
+/// The lines on standard error that are replaced as work advances. All other output appears above them.
+static STATUS: OnceLock<ProgressBar> = OnceLock::new();
 
 /// Writes to standard output. An operation matters more than its messages, so it continues if the write fails. The program
 /// checks [`lost`] before it exits.
@@ -24,9 +24,8 @@ pub fn print(text: &str) {
 
 /// Writes to standard output without escaping, so that colours work. Only for text from this program or the kernel.
 pub fn print_as_is(text: &str) {
-    let _progress = erase_progress();
     if lost().is_none()
-        && let Err(error) = write(&mut io::stdout().lock(), text)
+        && let Err(error) = write(&mut io::stdout(), text)
     {
         // It is not an error if the reader has closed the pipe (`| head`).
         if error.kind() != ErrorKind::BrokenPipe {
@@ -49,27 +48,27 @@ pub fn prepare_for_secret(called_as: CalledAs) {
 
 /// Writes to standard error. A failed write is ignored.
 pub fn print_error(text: &str) {
-    let _progress = erase_progress();
-    let _ = write(&mut io::stderr().lock(), &visible(text));
+    let _ = write(&mut io::stderr(), &visible(text));
 }
 
-/// Writes a line of progress to standard error without escaping, so that the cursor can be moved. Only for text from this program.
-/// Other output erases it, unless it ends with a line break.
-pub fn print_progress(text: &str) {
-    if !text.is_empty() {
-        let mut shows_progress = SHOWS_PROGRESS.lock().unwrap_or_else(PoisonError::into_inner);
-        *shows_progress = !text.ends_with('\n') && text != ERASE_LINE;
-        let _ = write(&mut io::stderr().lock(), text);
-    }
+/// Whether standard error is a terminal on which [`show_status`] can replace lines.
+pub(super) fn has_status() -> bool {
+    !status().is_hidden()
 }
 
-/// No new line of progress is drawn while the result is held.
-fn erase_progress() -> MutexGuard<'static, bool> {
-    let mut shows_progress = SHOWS_PROGRESS.lock().unwrap_or_else(PoisonError::into_inner);
-    if std::mem::take(&mut *shows_progress) {
-        let _ = write(&mut io::stderr().lock(), ERASE_LINE);
-    }
-    shows_progress
+/// Replaces the status lines. An empty text removes them.
+pub(super) fn show_status(lines: &str) {
+    status().set_message(visible(lines).into_owned());
+    status().force_draw();
+}
+
+/// One bar has all lines, because `MultiProgress::suspend` panics if the terminal has hung up.
+fn status() -> &'static ProgressBar {
+    STATUS.get_or_init(|| {
+        let style =
+            ProgressStyle::with_template("{msg}").unwrap_or_else(|_| ProgressStyle::default_spinner());
+        ProgressBar::no_length().with_style(style)
+    })
 }
 
 /// Escapes control characters other than tabs and line ends. The escapes are those of JSON and YAML, so documents keep their
@@ -102,7 +101,11 @@ pub fn lost() -> Option<&'static io::Error> {
 }
 
 fn write(stream: &mut impl Write, text: &str) -> io::Result<()> {
-    stream.write_all(text.as_bytes()).and_then(|()| stream.flush())
+    let mut write = || stream.write_all(text.as_bytes()).and_then(|()| stream.flush());
+    match STATUS.get() {
+        Some(status) => status.suspend(write),
+        None => write(),
+    }
 }
 
 #[cfg(test)]

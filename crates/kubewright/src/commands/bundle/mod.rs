@@ -2,6 +2,7 @@
 
 mod additions;
 mod at_hand;
+mod compiled;
 mod containerd;
 mod downloader;
 mod early_start;
@@ -15,11 +16,8 @@ mod windows;
 
 use std::path::{Path, PathBuf};
 
-use bundle::{BundleError, CONFORMANCE, Content, IMAGES, ROOT, Source, Verified, files_below};
+use bundle::{BundleError, Content, IMAGES, ROOT, Source, Verified, files_below};
 use cluster::artifacts::layout::THIS_PROGRAM;
-use conformance::programs;
-use dev::components::{self, ComponentSet, ConformanceTests};
-use dev::progress::Progress;
 use downloads::DownloadError;
 use downloads::pinned::Pins;
 use host::facts::architecture;
@@ -31,18 +29,18 @@ use serde_json::json;
 
 use additions::Additions;
 pub use at_hand::version_at_hand;
+pub(super) use compiled::compiled_release;
 pub use containerd::fetch_runtime;
 pub use early_start::prepare_while_downloading;
 use published::{News, Published, Wanted};
-use wanted_release::WantedRelease;
+pub(super) use wanted_release::named_version;
 
-use super::components::{named_version, unavailable};
 use super::private_cache::private_cache;
 use super::system::IS_MAC;
 use super::{Command, Failure, wait};
 use crate::cli::task::Bundle;
 use crate::cli::{Flags, names};
-use crate::render::{self, table};
+use crate::render::{self, Progress, table};
 
 /// The source that downloads what the projects publish.
 pub(super) const RELEASE: &str = "release";
@@ -149,16 +147,16 @@ fn create(command: &Command<'_>) -> Result<(), Failure> {
                 Ok((version, contents, published)) => {
                     (version, contents.map(|all| all.into_iter().chain(manifest).collect()), published)
                 }
-                Err(e) if source == RELEASE || additions::require_compilable(command).is_err() => {
+                Err(e) if source == RELEASE || compiled::require_compilable(command).is_err() => {
                     return Err(Failure::of(&e));
                 }
                 Err(e) => {
                     source_choice::agree_to_compile(command, &e, named)?;
-                    compile(command, named)?
+                    compiled::compile(command, named)?
                 }
             }
         }
-        MODULES => compile(command, named)?,
+        MODULES => compiled::compile(command, named)?,
         source => match source.strip_prefix(DIRECTORY) {
             Some(directory) if let Some(flag) = additions::given_flag(command) => {
                 return Err(usage(format!(
@@ -171,7 +169,7 @@ fn create(command: &Command<'_>) -> Result<(), Failure> {
     };
     let mut contents = contents;
     if !further.is_empty() {
-        let tests = tests(command, &version)?;
+        let tests = compiled::conformance_tests(command, &version)?;
         contents = contents.map(|contents| contents.into_iter().chain(tests).collect());
     }
     finish(command, architecture(), (version, contents, published))
@@ -195,7 +193,7 @@ fn finish(
 }
 
 /// Reports that everything is compiled because the download servers are unreachable.
-pub(super) fn unreached(error: &DownloadError, progress: &mut dyn Progress) {
+pub(super) fn unreached(error: &DownloadError, progress: &mut Progress) {
     let reason = Diagnostic::of(error).one_line();
     progress.tell(&format!("the download servers cannot be reached, so everything is compiled ({reason})"));
 }
@@ -245,44 +243,6 @@ fn download(command: &Command<'_>, wanted: Wanted<'_>) -> Result<Result<Contents
 /// The version, the files, and the download whose lock keeps other runs from changing them.
 type Contents = (String, Result<Vec<Content>, BundleError>, Option<Published>);
 
-/// Returns the release to compile for a `--kubernetes-version`. The default is the release that is kept compiled for
-/// tests.
-pub(super) fn compiled_release(named: &str) -> Result<String, Failure> {
-    if named.is_empty() {
-        return Ok(named_version(named));
-    }
-    let WantedRelease { minor, patch } = WantedRelease::parse(named)?;
-    let newest = || components::newest_patch(&format!("v{minor}"));
-    patch.map_or_else(newest, Ok).map_err(unavailable)
-}
-
-fn compile(command: &Command<'_>, named: &str) -> Result<Contents, Failure> {
-    let flannel = additions::require_compilable(command)?;
-    let version = compiled_release(named)?;
-    let set = components::ensure(&private_cache(command.context)?, &version, &mut *command.progress());
-    let set = set.map_err(unavailable)?;
-    let images = flannel.map_or(Ok(Vec::new()), |it| additions::compile_flannel(command, &version, it))?;
-    let added = images.into_iter().chain(Additions::load(command)?.manifest);
-    Ok((version, of_components(&set).map(|contents| contents.into_iter().chain(added).collect()), None))
-}
-
-/// Returns upstream's conformance tests of a release. They are always compiled, whatever the source of the rest.
-fn tests(command: &Command<'_>, version: &str) -> Result<Vec<Content>, Failure> {
-    let cache = private_cache(command.context)?;
-    let tests = components::ensure_conformance(&cache, version, &mut *command.progress());
-    let ConformanceTests { programs: directory, images } = tests.map_err(unavailable)?;
-    let content = |name: &str, mode, source| {
-        let source = Source::File(source);
-        Content { path: format!("{CONFORMANCE}{name}"), mode, source }
-    };
-    Ok(vec![
-        content(programs::E2E, 0o755, directory.join(programs::E2E)),
-        content(programs::E2E_NODE, 0o755, directory.join(programs::E2E_NODE)),
-        content(programs::IMAGES, 0o644, images.archive),
-        content(programs::IMAGE_LIST, 0o644, images.list),
-    ])
-}
-
 /// Describes how old a release is, and whether there is a newer one.
 fn age(version: &str, News { signed, newest, mirror }: News, now: Timestamp) -> String {
     let days = now.duration_since(signed).as_hours() / 24;
@@ -308,14 +268,6 @@ fn itself() -> impl Iterator<Item = Content> {
     ITSELF.into_iter().map(content)
 }
 
-fn of_components(set: &ComponentSet) -> Result<Vec<Content>, BundleError> {
-    let mut contents = files_below(ROOT, &set.node_layer)?;
-    contents.extend(itself());
-    let images = set.images.iter().filter(|image| image.of_nodes);
-    contents.extend(images.map(|image| image_archive(&image.reference, image.archive.clone().into())));
-    Ok(contents)
-}
-
 /// The archive of an image, named after it.
 fn image_archive(reference: &str, source: Source) -> Content {
     Content { path: bundle::image_path(reference), mode: 0o644, source }
@@ -335,7 +287,6 @@ fn usage(message: String) -> Failure {
 mod tests {
     use std::ffi::OsString;
 
-    use cluster::api::version::KubernetesVersion;
     use cluster::release::Release;
     use host::Host as _;
     use host::files::FileSpec;
@@ -427,21 +378,5 @@ mod tests {
         check(Some("v1.37.0"), None, "; it is the newest patch release of its version");
         let mirrored = "; the newest patch release of its version is v1.37.2, according to https://m.example";
         check(Some("v1.37.2"), Some("https://m.example"), mirrored);
-    }
-
-    #[test]
-    fn what_is_compiled_for_a_release_is_what_is_downloaded_for_it() {
-        for version in components::releases() {
-            let release = Release::nearest(version.parse::<KubernetesVersion>().unwrap().minor);
-            let compiled = components::images_of_nodes(&version).unwrap();
-            let downloaded = [
-                format!("/etcd:{}", release.etcd_for(&version)),
-                format!("/coredns:{}", release.coredns),
-                format!("/pause:{}", release.pause),
-            ];
-            for image in downloaded {
-                assert!(compiled.iter().any(|made| made.ends_with(&image)), "{version}: {image}");
-            }
-        }
     }
 }

@@ -6,12 +6,12 @@
 
 use std::io::{IsTerminal as _, stdin};
 
-use dev::components::are_there;
 use downloads::DownloadError;
 use host::{Diagnostic, Explain as _};
 
+use super::compiled::is_compiled;
 use super::downloader::DOWNLOADS;
-use super::{compiled_release, unreached};
+use super::unreached;
 use crate::cli::names;
 use crate::commands::private_cache::private_cache;
 use crate::commands::{Command, Failure};
@@ -32,12 +32,12 @@ pub(super) fn agree_to_compile(
     named: &str,
 ) -> Result<(), Failure> {
     let cache = private_cache(command.context)?;
-    let has_compiled = || compiled_release(named).is_ok_and(|version| are_there(&cache, &version));
     let has_downloaded = command.context.host.exists(&cache.join(DOWNLOADS));
-    let is_agreed = command.invocation.flags.bool(names::YES) || (!has_downloaded && has_compiled());
+    let is_agreed =
+        command.invocation.flags.bool(names::YES) || (!has_downloaded && is_compiled(&cache, named));
     match decide(is_agreed, stdin().is_terminal()) {
         Decision::Compile => {
-            unreached(error, &mut *command.progress());
+            unreached(error, &mut command.progress());
             Ok(())
         }
         Decision::Ask if agrees(command, error) => Ok(()),

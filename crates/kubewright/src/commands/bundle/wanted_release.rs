@@ -44,9 +44,22 @@ impl WantedRelease {
     }
 }
 
+/// The tag of the named release, or of the newest one if `named` is empty.
+pub fn named_version(named: &str) -> String {
+    match named {
+        "" => format!("v{}", Release::newest().version),
+        named => format!("v{}", named.trim_start_matches('v')),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_release_can_be_named_with_or_without_its_v() {
+        assert_eq!(["v1.36.3", "1.36.3"].map(named_version), ["v1.36.3"; 2]);
+    }
 
     #[test]
     fn a_minor_version_means_its_newest_patch_release() {

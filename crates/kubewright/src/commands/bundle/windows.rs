@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use bundle::windows::{ARCHITECTURE, programs};
 use bundle::{Content, ROOT, Source, files_below};
 
-use super::{DIRECTORY, RELEASE, finish, published, usage};
+use super::{DIRECTORY, RELEASE, finish, named_version, published, usage};
 use crate::cli::names;
-use crate::commands::components::named_version;
 use crate::commands::{Command, Failure};
 
 /// The programs that the Kubernetes release team publishes and signs.

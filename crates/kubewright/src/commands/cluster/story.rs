@@ -5,7 +5,6 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use dev::progress::Screen;
 use fleet::FleetError;
 use fleet::conclusion::FailedRun;
 use fleet::drain::DrainOutlook;
@@ -38,11 +37,7 @@ impl Story {
             Output::Json => {
                 Self::Events { events: JsonReporter::new(&operation(command.invocation)), remaining }
             }
-            Output::Text => Self::Lines {
-                lines: HostLines::begin(names, Screen::of_standard_output()),
-                begin: Instant::now(),
-                remaining,
-            },
+            Output::Text => Self::Lines { lines: HostLines::begin(names), begin: Instant::now(), remaining },
         }
     }
 

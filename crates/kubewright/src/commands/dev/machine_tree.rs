@@ -38,7 +38,7 @@ pub(super) fn ensure(command: &Command<'_>, cache: &Path) -> Result<(), Failure>
             return Err(Failure::of(&DevError::Usage(message)));
         }
     };
-    components::unpack_tree(cache, &archive, &mut *command.progress()).map_err(failed)
+    components::unpack_tree(cache, &archive, &mut command.progress()).map_err(failed)
 }
 
 /// Downloads a file of a release, and compares it with the list of digests beside it.

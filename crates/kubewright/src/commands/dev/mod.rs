@@ -10,11 +10,11 @@ mod nodes;
 mod provider;
 mod up;
 
-use dev::components::default_cache_dir;
 use dev::machine::{ClusterName, Lab, LabDirs, Machine, default_state_dir};
 
 use super::{Command, Failure};
 use crate::cli::task::Dev;
+use crate::env::default_cache_dir;
 use error::DevError;
 
 /// The cluster to use if none is named.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use dev::cluster::kubeadm_config::render_component_configs;
 use dev::cluster::{CONFLIST, IpFamilies, add_plain, render_conflist};
-use dev::components::{Debian, default_cache_dir, ensure_debian};
+use dev::components::{Debian, ensure_debian};
 use dev::machine::{Claim, ClusterName, Lab, Machine, Oddities, Stage};
 use fleet::file::Ssh;
 use fleet::provider;
@@ -62,7 +62,7 @@ fn create(
     cluster: &ClusterName,
     wanted: &[provider::Machine],
 ) -> Result<(), DevError> {
-    let rootfs = ensure_debian(&default_cache_dir(), Debian::USUAL, &mut |line: &str| {
+    let rootfs = ensure_debian(&lab.dirs().cache, Debian::USUAL, &mut |line: &str| {
         render::print_error(&format!("{line}\n"));
     })?;
     let claim = lab.claim(cluster).map_err(dev::cluster::ClusterError::from)?;

@@ -7,7 +7,6 @@ use cluster::artifacts::layout::THIS_PROGRAM;
 use dev::cluster::{Cluster, ClusterError, ClusterSpec, ControlPlaneJoins, Endpoint, IpFamilies, Kubeadm};
 use dev::components::{self, ComponentSet, Image};
 use dev::machine::Lab;
-use dev::progress::Progress;
 use host::ShellWord;
 use host::facts::architecture;
 use serde_json::json;
@@ -15,9 +14,11 @@ use serde_json::json;
 use super::error::DevError;
 use super::{cluster_name, configuration, machine_tree, open_lab};
 use crate::cli::names::{self, Name};
-use crate::commands::bundle::{MODULES, PROGRAMS, RELEASE, compiled_release, published, unreached};
-use crate::commands::components::named_version;
+use crate::commands::bundle::{
+    MODULES, PROGRAMS, RELEASE, compiled_release, named_version, published, unreached,
+};
 use crate::commands::{Command, Failure};
+use crate::render::Progress;
 
 /// The value of `--kubeadm` that selects the release's real kubeadm, for comparison.
 const UPSTREAM: &str = "upstream";
@@ -43,7 +44,7 @@ fn create(
 ) -> Result<(), DevError> {
     let flags = &command.invocation.flags;
     let mut progress = command.progress();
-    let cluster = Cluster::up(lab, set, spec, &mut *progress)?;
+    let cluster = Cluster::up(lab, set, spec, &mut progress)?;
     let name = &spec.name;
     if flags.bool(names::BARE) {
         for machine in cluster.machines() {
@@ -57,9 +58,9 @@ fn create(
     let joins =
         if flags.bool(names::AT_ONCE) { ControlPlaneJoins::AtOnce } else { ControlPlaneJoins::OneByOne };
     let config = with_endpoint(command, &cluster, cluster.init_config()?)?;
-    let config = with_etcd(&cluster, config, &mut *progress)?;
+    let config = with_etcd(&cluster, config, &mut progress)?;
     let config = configuration(command, &config)?;
-    cluster.bootstrap_with(&config, joins, &mut *progress)?;
+    cluster.bootstrap_with(&config, joins, &mut progress)?;
     cluster.wait_for_nodes(NODE_READY_TIMEOUT)?;
     progress.tell("all nodes are Ready");
     let kubeconfig = cluster.write_kubeconfig()?;
@@ -102,7 +103,7 @@ fn parts(command: &Command<'_>, cache: &Path, named: &str) -> Result<(ComponentS
                     &name,
                     &found.programs,
                     &found.sandbox_image,
-                    &mut *progress,
+                    &mut progress,
                 );
                 let image = |image: &downloads::Image| Image {
                     reference: image.reference.clone(),
@@ -111,14 +112,14 @@ fn parts(command: &Command<'_>, cache: &Path, named: &str) -> Result<(ComponentS
                 };
                 let images = found.images.iter().map(image).collect();
                 let set = (found.version.as_str(), node_layer.map_err(failed)?, images);
-                let set = components::join(cache, set, &found.programs, &mut *progress);
+                let set = components::join(cache, set, &found.programs, &mut progress);
                 return Ok((set.map_err(failed)?, RELEASE));
             }
             Err(e) if source == RELEASE => return Err(Failure::of(&e)),
-            Err(e) => unreached(&e, &mut *progress),
+            Err(e) => unreached(&e, &mut progress),
         }
     }
-    let set = components::ensure(cache, &compiled_release(named)?, &mut *progress);
+    let set = components::ensure(cache, &compiled_release(named)?, &mut progress);
     Ok((set.map_err(failed)?, MODULES))
 }
 
@@ -158,7 +159,7 @@ fn with_endpoint(command: &Command<'_>, cluster: &Cluster<'_>, needed: String) -
 }
 
 /// Creates etcd on separate machines if `--external-etcd` asks for it, and adds it to the configuration.
-fn with_etcd(cluster: &Cluster<'_>, needed: String, progress: &mut dyn Progress) -> Result<String, DevError> {
+fn with_etcd(cluster: &Cluster<'_>, needed: String, progress: &mut Progress) -> Result<String, DevError> {
     if cluster.spec().etcd_hosts == 0 {
         return Ok(needed);
     }
@@ -183,18 +184,4 @@ fn configuration(command: &Command<'_>, needed: &str) -> Result<String, DevError
     let wished = command.context.host.read_text(Path::new(path)).map_err(|e| refused(e.to_string()))?;
     let wished = wished.ok_or_else(|| refused("there is no such file".into()))?;
     configuration::merge(needed, &wished).map_err(refused)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_release_can_be_named_with_or_without_its_v() {
-        let newest = components::releases().next().unwrap();
-        let check = |named, expected: &str| assert_eq!(named_version(named), expected);
-        check("v1.36.3", "v1.36.3");
-        check("1.36.3", "v1.36.3");
-        check("", &newest);
-    }
 }
