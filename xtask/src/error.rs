@@ -3,11 +3,11 @@
 use std::io;
 
 use dev::cluster::ClusterError;
-use dev::cluster::scenario::NetworkFault;
 use dev::components::ComponentsError;
-use dev::machine::campaign::CampaignError;
-use dev::machine::promises::PromiseError;
 use dev::machine::{DownError, ExecError, LabError, NameError};
+use lab::cluster::NetworkFault;
+use lab::machine::campaign::CampaignError;
+use lab::machine::promises::PromiseError;
 
 /// The reason why a task failed.
 #[derive(Debug, thiserror::Error)]

@@ -1,6 +1,6 @@
 //! Development tasks of this repository: real clusters to try the program on, and the components that they need.
 //!
-//! None of this is shipped. This crate holds the commands; machines and clusters are implemented in the crate `dev`.
+//! None of this is shipped. This crate holds the commands; machines and clusters are implemented in the crates `dev` and `lab`.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_macros,
@@ -22,7 +22,7 @@ mod story;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    dev::machine::run_hidden_helper_if_asked();
+    lab::machine::run_hidden_helper_if_asked();
     match commands::table::run(&std::env::args().skip(1).collect::<Vec<_>>()) {
         Ok(code) => code,
         Err(error) => {

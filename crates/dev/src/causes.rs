@@ -1,4 +1,4 @@
-//! Formats an error with its causes, for chores and tests.
+//! Formats an error with its causes.
 
 use std::error::Error;
 

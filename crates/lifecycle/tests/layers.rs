@@ -133,7 +133,7 @@ fn no_crate_depends_on_one_above_it() {
         let directory = match *name {
             "xtask" => "xtask".to_owned(),
             "acceptance" => "tests".to_owned(),
-            "hostile" | "stand-in" => format!("tests/{name}"),
+            "hostile" | "lab" | "stand-in" => format!("tests/{name}"),
             name => format!("crates/{name}"),
         };
         let manifest = fs::read_to_string(root.join(directory).join("Cargo.toml")).unwrap();

@@ -61,13 +61,13 @@ pub fn run(arguments: &Arguments) -> Result<ExitCode, Error> {
     let cases = load_cases(&data.join("cases"), release)?;
     let refused = load_cases(&data.join("refusals"), release)?;
     let mut tell = |line: &str| eprintln!("{line}");
-    let cache = components::default_cache_dir();
+    let cache = lab::components::default_cache_dir();
     let set = components::ensure(&cache, VERSION, &mut tell)?;
     let ours = arguments.path("--ours").map_or_else(program::build, Ok)?;
     let reference = match arguments.path("--reference") {
         Some(reference) => reference,
         None if release == VERSION => set.kubeadm_reference.clone(),
-        None => components::ensure_reference(&cache, release, &mut tell)?,
+        None => lab::components::ensure_reference(&cache, release, &mut tell)?,
     };
     let suite = Suite {
         arms: Arms::prepare(&set, release, &reference, &ours)?,

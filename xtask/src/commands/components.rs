@@ -2,7 +2,8 @@
 
 use std::process::ExitCode;
 
-use dev::components::{default_cache_dir, ensure, ensure_flannel, ensure_oldest_upgrade, ensure_reference};
+use dev::components::{ensure, ensure_flannel};
+use lab::components::{default_cache_dir, ensure_oldest_upgrade, ensure_reference};
 
 use super::{DEFAULT_VERSION, VERSION};
 use crate::arguments::{Arguments, Flag};

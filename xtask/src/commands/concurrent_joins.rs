@@ -6,8 +6,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use dev::cluster::kubeadm_config::PATH;
-use dev::cluster::{Cluster, ClusterSpec, EtcdMember, JoinTicket, Kubeadm};
+use dev::cluster::{Cluster, ClusterSpec, JoinTicket, Kubeadm};
 use dev::machine::Machine;
+use lab::cluster::{EtcdMember, TestCluster as _};
 
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};

@@ -8,8 +8,10 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use dev::cluster::kubeadm_config::API_PORT;
-use dev::cluster::{Cluster, ClusterError, ClusterSpec, Endpoint, EtcdMember, KUBEWRIGHT, Kubeadm, Role};
+use dev::cluster::{Cluster, ClusterError, ClusterSpec, Endpoint, KUBEWRIGHT, Kubeadm, Role};
 use dev::machine::Machine;
+use lab::cluster::{EtcdMember, TestCluster as _};
+use lab::machine::TestMachine as _;
 
 use super::test::expect;
 use super::writer::{Reads, Writer};
@@ -266,7 +268,7 @@ fn kubectl(machine: &Machine, arguments: &[&str]) -> Result<String, Error> {
 }
 
 fn members(machine: &Machine) -> Result<Vec<EtcdMember>, Error> {
-    Ok(dev::cluster::etcd_members(machine)?)
+    Ok(lab::cluster::etcd_members(machine)?)
 }
 
 fn check_members(cluster: &Cluster<'_>, machine: &Machine, wanted: usize) -> Result<(), Error> {

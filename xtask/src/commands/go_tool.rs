@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use dev::components::default_cache_dir;
+use lab::components::default_cache_dir;
 use serde_json::Value;
 
 use super::packages::answer;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use dev::cluster::{ClusterSpec, ControlPlaneJoins, Kubeadm};
 use dev::machine::{Machine, Output};
+use lab::cluster::TestCluster as _;
 
 use super::{BUILD, Ground, VERSION, build, expect};
 use crate::arguments::{Arguments, Flag};

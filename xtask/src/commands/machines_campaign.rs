@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use dev::machine::campaign::{Campaign, run as run_campaign};
+use lab::machine::campaign::{Campaign, run as run_campaign};
 
 use super::{DEFAULT_VERSION, VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};

@@ -1,11 +1,13 @@
-//! `cargo xtask campaign machine-guarantees`: checks that the test machines keep the guarantees in `dev::machine::promises`.
+//! `cargo xtask campaign machine-guarantees`: checks that the test machines keep the guarantees in `lab::machine::promises`.
 
 use std::process::ExitCode;
 
-use dev::cluster::{Cluster, ClusterError, ClusterSpec, Kubeadm, boot_virtual, ensure_saved};
-use dev::components::{Debian, VIRTUAL as DISTRIBUTIONS};
-use dev::machine::promises::check;
-use dev::machine::vm::Pace;
+use dev::cluster::{Cluster, ClusterError, ClusterSpec, Kubeadm};
+use dev::components::Debian;
+use lab::cluster::TestCluster as _;
+use lab::components::VIRTUAL as DISTRIBUTIONS;
+use lab::machine::promises::check;
+use lab::vm::{Pace, boot_virtual, ensure_saved};
 
 use super::{DEFAULT_VERSION, VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};

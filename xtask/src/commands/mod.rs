@@ -50,8 +50,8 @@ mod writer;
 mod zone_loss;
 
 pub use bench::BenchError;
-use dev::components::{ComponentSet, default_cache_dir};
-use dev::machine::{Lab, LabDirs, default_state_dir};
+use dev::components::ComponentSet;
+use dev::machine::Lab;
 pub use packages::answer;
 pub use test::expect;
 
@@ -75,7 +75,7 @@ const VERBOSE: Flag = Flag { name: "--verbose", value: None, help: "print the ou
 
 /// Opens the place where test machines live.
 pub fn open_lab() -> Result<Lab, Error> {
-    Ok(Lab::open(LabDirs { cache: default_cache_dir(), state: default_state_dir() })?)
+    Ok(lab::machine::open_lab()?)
 }
 
 /// What every campaign on test machines needs before it starts.

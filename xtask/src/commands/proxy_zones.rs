@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use dev::cluster::{Cluster, ClusterSpec, KUBEWRIGHT, Kubeadm};
 use dev::machine::Machine;
+use lab::cluster::TestCluster as _;
 use serde_json::{Value, json};
 
 use super::test::expect;

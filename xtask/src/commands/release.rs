@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-use dev::components::{Debian, default_cache_dir, ensure_debian};
-use dev::machine::vm::Processor;
+use dev::components::Debian;
+use lab::components::{default_cache_dir, ensure_debian_for};
+use lab::vm::Processor;
 
 use super::packages::{self, Changes, DIGESTS, Tree, VERSION, answer};
 use super::test::expect;
@@ -76,8 +77,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 fn machine_trees(mut progress: &Progress) -> Result<Vec<Tree>, Error> {
     let mut trees = Vec::new();
     for (name, processor) in [("amd64", Processor::Amd64), ("arm64", Processor::Arm64)] {
-        let debian = Debian { foreign: Some(processor), ..Debian::USUAL };
-        trees.push((name, ensure_debian(&default_cache_dir(), debian, &mut progress)?));
+        trees.push((name, ensure_debian_for(&default_cache_dir(), Debian::USUAL, processor, &mut progress)?));
     }
     Ok(trees)
 }

@@ -58,16 +58,7 @@ pub enum ControlPlaneJoins {
 }
 
 impl Cluster<'_> {
-    /// Turns all machines that are not nodes yet into nodes: the first with `init`, the others with `join`.
-    pub fn bootstrap(
-        &self,
-        control_planes: ControlPlaneJoins,
-        progress: &mut dyn Progress,
-    ) -> Result<(), ClusterError> {
-        self.bootstrap_with(&self.init_config()?, control_planes, progress)
-    }
-
-    /// Like [`Cluster::bootstrap`], with a custom configuration for `init`.
+    /// Turns all machines that are not nodes yet into nodes: the first with `init` and this configuration, the others with `join`.
     pub fn bootstrap_with(
         &self,
         config: &str,
@@ -152,11 +143,6 @@ impl Cluster<'_> {
         }))
     }
 
-    /// Runs `init` on the first machine.
-    pub fn init(&self) -> Result<Output, ClusterError> {
-        self.init_with(&self.init_config()?)
-    }
-
     /// Runs `init` on the first machine with this configuration.
     pub fn init_with(&self, config: &str) -> Result<Output, ClusterError> {
         let machine = self.first()?;
@@ -215,15 +201,6 @@ impl Cluster<'_> {
             oddities: &self.oddities,
         });
         Ok(machine.write_file(PATH, config.as_bytes(), 0o600)?)
-    }
-
-    /// Resets a machine and, unless it is the first, deletes its Node from the cluster.
-    pub fn reset(&self, machine: &Machine) -> Result<(), ClusterError> {
-        self.kubeadm(machine, &["reset", "--force"])?;
-        if machine.name() != self.first()?.name() {
-            self.kubectl(&["delete", "node", "--ignore-not-found", machine.name()])?;
-        }
-        Ok(())
     }
 
     /// Runs the installed kubeadm.

@@ -141,12 +141,6 @@ fn render_discovery(discovery: &Discovery<'_>) -> String {
     }
 }
 
-/// Adds fields to the document of a kind, which must not have them yet.
-pub fn add_fields(config: &str, kind: &str, fields: &str) -> String {
-    let line = format!("kind: {kind}\n");
-    config.replacen(&line, &format!("{line}{fields}"), 1)
-}
-
 fn render_registration(machine: &Identity, families: IpFamilies, oddities: &Oddities) -> String {
     let mut text =
         format!("nodeRegistration:\n  name: {name}\n  criSocket: \"{CRI_SOCKET}\"\n", name = machine.name);

@@ -19,7 +19,7 @@ const KUBECTL_TIMEOUT: Duration = Duration::from_secs(60);
 const CONDITION_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The result of checking a condition.
-pub(super) enum Look {
+pub enum Look {
     Done,
     /// The condition does not hold yet. The string describes the current state.
     NotYet(String),
@@ -31,12 +31,8 @@ impl Cluster<'_> {
         self.kubectl_with(arguments, Vec::new())
     }
 
-    /// Applies objects that are given as JSON or YAML.
-    pub fn apply(&self, manifest: &str) -> Result<Output, ClusterError> {
-        self.kubectl_with(&["apply", "--filename", "-"], manifest.into())
-    }
-
-    fn kubectl_with(&self, arguments: &[&str], input: Vec<u8>) -> Result<Output, ClusterError> {
+    /// Like [`Cluster::kubectl`], with standard input.
+    pub fn kubectl_with(&self, arguments: &[&str], input: Vec<u8>) -> Result<Output, ClusterError> {
         let command = [&["kubectl", "--kubeconfig", ADMIN_CONF], arguments].concat();
         Ok(self.first()?.command(&command).input(input).timeout(KUBECTL_TIMEOUT).succeed()?)
     }
@@ -69,21 +65,6 @@ impl Cluster<'_> {
         })
     }
 
-    /// Waits until there is at least one Pod that the arguments (as of `kubectl get pods`) select, and all are ready.
-    pub fn wait_for_pods(&self, arguments: &[&str], patience: Duration) -> Result<(), ClusterError> {
-        wait_for(&format!("Pods to be Ready ({})", arguments.join(" ")), patience, || {
-            let pods = match self.list(&[&["pods"], arguments].concat()) {
-                Ok(pods) => pods,
-                Err(error) => return Ok(Look::NotYet(error.to_string())),
-            };
-            if pods.is_empty() {
-                return Ok(Look::NotYet("there is none".to_owned()));
-            }
-            let missing: Vec<_> = pods.iter().filter(|pod| !is_ready(pod)).map(describe_pod).collect();
-            Ok(Look::unless_missing(&missing))
-        })
-    }
-
     /// Writes the administrator's kubeconfig to a file on the host, and returns its path.
     pub fn write_kubeconfig(&self) -> Result<PathBuf, ClusterError> {
         let content = kubeconfig_for_host(self.first()?)?;
@@ -104,7 +85,8 @@ impl Cluster<'_> {
 }
 
 impl Look {
-    fn unless_missing(missing: &[String]) -> Look {
+    /// `Done` if no object is missing.
+    pub fn unless_missing(missing: &[String]) -> Look {
         match missing {
             [] => Look::Done,
             missing => Look::NotYet(format!("not Ready: {}", missing.join(", "))),
@@ -113,7 +95,7 @@ impl Look {
 }
 
 /// Polls until a condition holds or the timeout expires.
-pub(super) fn wait_for(
+pub fn wait_for(
     awaited: &str,
     patience: Duration,
     mut look: impl FnMut() -> Result<Look, ClusterError>,
@@ -131,25 +113,13 @@ pub(super) fn wait_for(
     }
 }
 
-fn name(object: &Value) -> Option<&str> {
+/// The name of an object.
+pub fn name(object: &Value) -> Option<&str> {
     object.pointer("/metadata/name")?.as_str()
 }
 
-/// A Pod's name, with what is known about why it isn't ready.
-fn describe_pod(pod: &Value) -> String {
-    let text = |path: &str| pod.pointer(path).and_then(Value::as_str);
-    let containers = pod.pointer("/status/containerStatuses").and_then(Value::as_array);
-    let waiting = containers
-        .into_iter()
-        .flatten()
-        .filter_map(|container| container.pointer("/state/waiting/reason").and_then(Value::as_str));
-    let known = [text("/status/phase"), text("/status/reason"), text("/status/message")];
-    let known: Vec<_> = known.into_iter().flatten().chain(waiting).collect();
-    format!("{} ({})", name(pod).unwrap_or_default(), known.join(", "))
-}
-
 /// Whether a node or a Pod has the condition `Ready`.
-fn is_ready(object: &Value) -> bool {
+pub fn is_ready(object: &Value) -> bool {
     let conditions = object.pointer("/status/conditions").and_then(Value::as_array);
     conditions.into_iter().flatten().any(|condition| {
         let field = |name| condition.get(name).and_then(Value::as_str);
@@ -176,20 +146,6 @@ mod tests {
         check(json!([{ "type": "Ready", "status": "Unknown" }]), false);
         check(json!([]), false);
         assert!(!is_ready(&json!({})));
-    }
-
-    #[test]
-    fn a_pod_that_isn_t_ready_says_why() {
-        let check = |status: Value, expected: &str| {
-            assert_eq!(describe_pod(&json!({ "metadata": { "name": "p" }, "status": status })), expected);
-        };
-        check(json!({ "phase": "Pending" }), "p (Pending)");
-        check(
-            json!({ "phase": "Failed", "reason": "Evicted", "message": "disk" }),
-            "p (Failed, Evicted, disk)",
-        );
-        let waiting = json!([{ "state": { "waiting": { "reason": "ErrImageNeverPull" } } }]);
-        check(json!({ "phase": "Pending", "containerStatuses": waiting }), "p (Pending, ErrImageNeverPull)");
     }
 
     #[test]

@@ -1,7 +1,7 @@
-//! Test clusters: machines with the components of a Kubernetes release, and what tests do with them.
+//! Test clusters: machines with the components of a Kubernetes release.
 //!
-//! [`Cluster::up`] provides machines on which a kubeadm can be tested. [`Cluster::bootstrap`] makes a cluster
-//! of them with that kubeadm, and [`scenario`] checks that the cluster works.
+//! [`Cluster::up`] provides machines on which a kubeadm can be tested. [`Cluster::bootstrap_with`] makes a cluster
+//! of them with that kubeadm.
 //!
 //! Removing the cluster undoes everything except a few host-wide kernel parameters. Kubelets set
 //! `vm.overcommit_memory`, `kernel.panic` and `kernel.panic_on_oops`, as on any node, and the inotify limit
@@ -10,33 +10,26 @@
 mod bootstrap;
 mod endpoint;
 mod error;
-mod etcd;
 mod external_etcd;
 mod images;
 mod kernel_config;
 pub mod kubeadm_config;
-mod kubectl;
-mod node_files;
+pub mod kubectl;
+pub mod node_files;
 mod plain;
 mod pod_network;
-pub mod scenario;
 mod spec;
-mod template;
+pub mod template;
 mod up;
-mod virtual_machine;
 
 pub use bootstrap::{ControlPlaneJoins, JoinTicket};
 pub use endpoint::{Endpoint, KUBEWRIGHT, kubeconfig_for_host};
 pub use error::ClusterError;
-pub use etcd::{EtcdMember, etcd_members};
 pub use images::import_images;
-pub use plain::{add_plain, boot_plain};
+pub use plain::add_plain;
 pub use pod_network::{CONFLIST, render_conflist};
 pub use spec::{ClusterSpec, IpFamilies, Kubeadm, Role};
 pub use template::TemplateError;
-pub use virtual_machine::{
-    add_virtual, boot_virtual, complete_node, ensure_saved, ensure_saved_node, without_boot_loader,
-};
 
 use crate::components::Image;
 use crate::machine::{Claim, Lab, Machine, Oddities};

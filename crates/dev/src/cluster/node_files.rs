@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use super::kernel_config::kernel_config;
 use super::pod_network::{CONFLIST, render_conflist};
 use super::spec::IpFamilies;
-use crate::components::{CgroupDriver, ComponentSet, ComponentsError, ContainerdSettings, OomScores};
+use crate::components::{ComponentSet, ComponentsError, ContainerdSettings, OomScores};
 use crate::machine::{Content, Identity, Oddities, SeedFile};
 
 const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 
 /// Kernel settings that the Kubernetes documentation asks for.
-pub(super) const SYSCTL: (&str, &str) =
+pub const SYSCTL: (&str, &str) =
     ("/etc/sysctl.d/k8s.conf", "net.ipv4.ip_forward = 1\nnet.ipv6.conf.all.forwarding = 1\n");
 
 /// The link that enables the kubelet's unit, as its packages do.
@@ -49,7 +49,6 @@ pub fn node_files(
     files.extend(kernel_config());
     let settings = ContainerdSettings {
         sandbox_image: sandbox_image(set),
-        cgroup_driver: CgroupDriver::Systemd,
         oom_scores: if oddities.no_sys_resource.is_odd() {
             OomScores::Restricted
         } else {

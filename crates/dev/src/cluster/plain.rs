@@ -1,27 +1,14 @@
-//! Machines with only a distribution installed, for testing the commands that prepare nodes.
+//! Machines with only a distribution installed.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::ClusterError;
 use super::node_files::{hosts_file, resolver_files};
 use super::spec::IpFamilies;
 use super::template::CONTAINERD_STATE;
-use crate::machine::{Claim, ClusterName, DataDirectory, Identity, Lab, Machine, MachineSpec};
+use crate::machine::{Claim, DataDirectory, Identity, Machine, MachineSpec};
 
-/// Boots machines with these names from the tree of a distribution. They can resolve each other and nothing else.
-pub fn boot_plain<'lab>(
-    lab: &'lab Lab,
-    rootfs: &Path,
-    cluster: &ClusterName,
-    names: &[&str],
-) -> Result<(Claim<'lab>, Vec<Machine>), ClusterError> {
-    lab.down(cluster)?;
-    let claim = lab.claim(cluster)?;
-    let machines = add_plain(&claim, &[rootfs.to_owned()], names)?;
-    Ok((claim, machines))
-}
-
-/// Like [`boot_plain`], for a cluster that may already have machines. `layers` lists upper layers first.
+/// Adds machines with these names to a cluster. They can resolve each other and nothing else. `layers` lists upper layers first.
 pub fn add_plain(
     claim: &Claim<'_>,
     layers: &[PathBuf],

@@ -1,6 +1,5 @@
 //! The specification of a test cluster: how many machines of each role, and which kubeadm they get.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -22,8 +21,6 @@ pub struct ClusterSpec {
     pub families: IpFamilies,
     /// The program that is installed as `/usr/bin/kubeadm`.
     pub kubeadm: Kubeadm,
-    /// Machines that get a different kubeadm.
-    pub exceptions: BTreeMap<MachineName, Kubeadm>,
     /// Additional images for the machines, such as those of the release that they will be upgraded to.
     pub further_images: Vec<Image>,
 }
@@ -87,7 +84,6 @@ impl ClusterSpec {
             etcd_hosts: 0,
             families: IpFamilies::Ipv4,
             kubeadm,
-            exceptions: BTreeMap::new(),
             further_images: Vec::new(),
         }
     }
@@ -103,11 +99,6 @@ impl ClusterSpec {
             counts.into_iter().flat_map(|(role, count)| (1..=count).map(move |it| role.machine_name(it)));
         names.collect()
     }
-
-    /// The program that a machine gets.
-    pub fn kubeadm_of(&self, machine: &MachineName) -> &Kubeadm {
-        self.exceptions.get(machine).unwrap_or(&self.kubeadm)
-    }
 }
 
 #[cfg(test)]
@@ -118,7 +109,6 @@ mod tests {
         ClusterSpec {
             workers: 2,
             etcd_hosts: 1,
-            exceptions: BTreeMap::from([("w2".parse().unwrap(), Kubeadm::Program("/other".into()))]),
             ..ClusterSpec::new("c".parse().unwrap(), Kubeadm::Reference)
         }
     }
@@ -129,14 +119,5 @@ mod tests {
         assert_eq!(names.iter().map(MachineName::as_str).collect::<Vec<_>>(), ["cp1", "w1", "w2", "etcd1"]);
         let roles: Vec<_> = names.iter().map(Role::of).collect();
         assert_eq!(roles, [Role::ControlPlane, Role::Worker, Role::Worker, Role::Etcd]);
-    }
-
-    #[test]
-    fn a_machine_can_have_another_kubeadm_than_the_rest() {
-        let check = |name: &str, expected: &Kubeadm| {
-            assert_eq!(spec().kubeadm_of(&name.parse().unwrap()), expected);
-        };
-        check("w1", &Kubeadm::Reference);
-        check("w2", &Kubeadm::Program("/other".into()));
     }
 }

@@ -83,7 +83,7 @@ pub fn ensure(
 }
 
 /// Takes the lock for creating templates, waiting for other runs if necessary.
-pub(super) fn lock(directory: &Path) -> io::Result<File> {
+pub fn lock(directory: &Path) -> io::Result<File> {
     std::fs::create_dir_all(directory)?;
     let lock = File::create(directory.join("lock"))?;
     lock.lock()?;

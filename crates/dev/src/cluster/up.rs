@@ -108,17 +108,6 @@ impl<'lab> Cluster<'lab> {
         let common = std::fs::read(lab.cluster_directory(name).join(COMMON)).ok()?;
         serde_json::from_slice::<Common>(&common).ok().map(|common| common.version)
     }
-
-    /// Like [`Cluster::up`], but removes any existing cluster first.
-    pub fn up_anew(
-        lab: &'lab Lab,
-        set: &ComponentSet,
-        spec: &ClusterSpec,
-        progress: &mut dyn Progress,
-    ) -> Result<Cluster<'lab>, ClusterError> {
-        lab.down(&spec.name)?;
-        Cluster::up(lab, set, spec, progress)
-    }
 }
 
 /// Checks that the machines of an earlier run have the same settings.
@@ -193,7 +182,7 @@ fn plan_machine(
     identity: &Identity,
     known: &[Identity],
 ) -> Result<MachineSpec, ClusterError> {
-    let (kubeadm, has_own_name) = match spec.kubeadm_of(&identity.name) {
+    let (kubeadm, has_own_name) = match &spec.kubeadm {
         Kubeadm::Reference => (set.kubeadm_reference.clone(), false),
         Kubeadm::Program(program) => (program.clone(), true),
     };

@@ -21,7 +21,7 @@ use super::workspace::Workspace;
 
 /// A short hash of an entry's inputs, for its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Key(String);
+pub struct Key(String);
 
 impl Key {
     /// The same parts in the same order give the same key.
@@ -38,7 +38,7 @@ impl Key {
 
 /// The name of a directory in the cache.
 #[derive(Clone, Debug)]
-pub(super) struct Entry {
+pub struct Entry {
     /// The folder of the cache that holds all entries of this kind.
     pub kind: &'static str,
     /// A readable name, such as `etcd-3.7.0`.
@@ -59,7 +59,7 @@ impl Entry {
 }
 
 /// The cache, with a reporter for progress.
-pub(super) struct Cache {
+pub struct Cache {
     root: PathBuf,
     pub reporter: Reporter,
 }

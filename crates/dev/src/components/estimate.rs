@@ -11,7 +11,7 @@ const TRUST: Duration = Duration::from_secs(60);
 
 /// The builds, with the time that each needs on this machine when it is otherwise idle.
 #[derive(Debug)]
-pub(super) struct Estimate {
+pub struct Estimate {
     /// The builds that are not complete.
     ahead: Vec<(&'static str, Duration)>,
     done: Duration,
@@ -26,7 +26,7 @@ impl Estimate {
     }
 
     /// Records that a build is complete, with the stage that it reached in this run.
-    pub fn complete(&mut self, name: &str, stage: Stage) {
+    pub(super) fn complete(&mut self, name: &str, stage: Stage) {
         self.done += self.time_of(name).mul_f64(stage.done);
         self.ahead.retain(|(other, _)| *other != name);
     }
@@ -41,7 +41,7 @@ impl Estimate {
     }
 
     /// The remaining time while a build is at this stage, `took` after the first build started.
-    pub fn time_left(&self, name: &str, stage: Stage, took: Duration) -> Duration {
+    pub(super) fn time_left(&self, name: &str, stage: Stage, took: Duration) -> Duration {
         let time = self.time_of(name);
         let others: Duration =
             self.ahead.iter().map(|(_, time)| *time).sum::<Duration>().saturating_sub(time);

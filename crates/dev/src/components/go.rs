@@ -27,7 +27,7 @@ mod published;
 const USUAL_DIRECTORY: &str = "/usr/local/go/bin";
 
 /// Go's name of Windows.
-const WINDOWS: &str = "windows";
+pub const WINDOWS: &str = "windows";
 
 /// Increase this when the same inputs should produce different programs.
 const REVISION: &str = "1";
@@ -66,17 +66,17 @@ pub struct WrongVersion {
 
 /// The Go installation of this host.
 #[derive(Debug)]
-pub(super) struct Go {
+pub struct Go {
     program: PathBuf,
     version: String,
     /// `GOFLAGS`.
     flags: String,
-    system: String,
+    pub system: String,
     pub architecture: String,
     /// The C compiler for the architecture.
     pub c_compiler: &'static str,
     /// Further directories with C libraries, as options of the linker.
-    c_libraries: Option<String>,
+    pub c_libraries: Option<String>,
 }
 
 impl Go {
@@ -95,17 +95,6 @@ impl Go {
         let (version, system, architecture) = (version.into(), system.into(), architecture.into());
         let flags = format!("{COMPILER_FLAGS} {flags}");
         Ok(Self { program, version, flags, system, architecture, c_compiler: "gcc", c_libraries: None })
-    }
-
-    /// The same Go, compiling for arm64. `tree` is a Debian tree for arm64 with the C libraries that programs need.
-    pub fn for_arm64(self, tree: &Path) -> Self {
-        let c_libraries = Some(format!("-L{}", tree.join("usr/lib/aarch64-linux-gnu").display()));
-        Self { architecture: "arm64".into(), c_compiler: "aarch64-linux-gnu-gcc", c_libraries, ..self }
-    }
-
-    /// The same Go, compiling for Windows on amd64.
-    pub fn for_windows(self) -> Self {
-        Self { system: WINDOWS.into(), architecture: "amd64".into(), ..self }
     }
 
     /// Estimates the time for those of these builds that are not cached.
@@ -286,11 +275,7 @@ fn default_name(package: &str) -> &str {
 }
 
 /// Runs a program and checks that it reports the expected version.
-pub(super) fn require_version(
-    program: &Path,
-    probe: &Probe,
-    release: &Release,
-) -> Result<(), ComponentsError> {
+pub fn require_version(program: &Path, probe: &Probe, release: &Release) -> Result<(), ComponentsError> {
     let output = Command::new(program)
         .args(probe.arguments)
         .output()

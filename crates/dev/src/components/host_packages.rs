@@ -6,7 +6,6 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use super::Processor;
 use super::workspace::{CommandError, answer};
 use crate::progress::Progress;
 
@@ -52,24 +51,6 @@ const COMPILERS: &[Package] = &[
     Package { name: "procps", file: "sysctl" },
 ];
 
-/// What virtual machines need in addition.
-const EMULATOR: &[Package] = &[
-    Package { name: "e2fsprogs", file: "mke2fs" },
-    Package { name: "fdisk", file: "sfdisk" },
-    Package { name: "openssh-client", file: "ssh" },
-    Package { name: "qemu-system-x86", file: "qemu-system-x86_64" },
-    Package { name: "qemu-utils", file: "qemu-img" },
-];
-
-/// What compiles and runs programs for arm64.
-const ARM64: &[Package] = &[
-    Package { name: "binfmt-support", file: "update-binfmts" },
-    Package { name: "gcc-aarch64-linux-gnu", file: "aarch64-linux-gnu-gcc" },
-    Package { name: "libc6-dev-arm64-cross", file: "/usr/aarch64-linux-gnu/include/stdlib.h" },
-    Package { name: "qemu-system-arm", file: "qemu-system-aarch64" },
-    Package { name: "qemu-user-static", file: "qemu-aarch64-static" },
-];
-
 /// Another package manager than apt.
 struct Manager {
     program: &'static str,
@@ -104,9 +85,6 @@ pub enum HostPackagesError {
     /// Compiling needs Debian's packages.
     #[error("components can be compiled only on Debian and Ubuntu; this host has no apt")]
     NoCompilers,
-    /// The kernel does not pass programs for another processor to the emulator.
-    #[error("programs for arm64 cannot run on this host")]
-    Emulation(#[source] CommandError),
 }
 
 /// Installs the missing packages for compiling components and running machines.
@@ -140,20 +118,6 @@ fn debian_keys(os_release: &str) -> &'static [Package] {
 /// Checks that this host can build the tree of machines.
 pub fn require_tree_builder() -> Result<(), HostPackagesError> {
     if has_apt() { Ok(()) } else { Err(HostPackagesError::NoTree) }
-}
-
-/// Installs the missing packages for virtual machines with this processor. For arm64, it also registers QEMU with this
-/// host's kernel (`binfmt_misc`), as the package does on hosts with systemd, because debootstrap runs programs of the tree.
-pub fn ensure_emulator(processor: Processor, progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
-    install(&[EMULATOR], progress)?;
-    if processor == Processor::Arm64 {
-        install(&[ARM64], progress)?;
-        if !Path::new("/proc/sys/fs/binfmt_misc/qemu-aarch64").exists() {
-            let mut register = Command::new("update-binfmts");
-            answer(register.args(["--enable", "qemu-aarch64"])).map_err(HostPackagesError::Emulation)?;
-        }
-    }
-    Ok(())
 }
 
 /// Installs those of these packages that are missing.

@@ -3,70 +3,55 @@
 //!
 //! All are compiled on this host from published source, or come from Debian; no container registry is used.
 //! They are cached outside the repository, so only the first run takes minutes. Machines and clusters are in
-//! other modules.
+//! other modules. The public modules let the crate `lab` put further components into the same cache.
 
-mod cache;
+pub mod cache;
 mod collector;
 mod compilation;
-mod disk;
 mod estimate;
-mod files;
-mod go;
+pub mod files;
+pub mod go;
 mod go_mod;
 mod host_packages;
 mod image;
 #[cfg_attr(not(target_os = "linux"), path = "no_kernel.rs")]
 mod kernel;
-mod news;
+pub mod news;
 mod node_layer;
-mod packaged;
-mod pause;
-mod processor;
-mod program;
-mod programs;
-mod release;
-mod rootfs;
+pub mod pause;
+pub mod program;
+pub mod programs;
+pub mod release;
+pub mod rootfs;
 #[cfg(test)]
 mod test_directory;
 mod tree_archive;
-mod unlisted;
-mod windows;
-mod workspace;
+pub mod workspace;
 
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
-use std::{env, thread};
+use std::thread;
 
 use cache::Cache;
-pub use disk::{DiskImage, VIRTUAL, VIRTUAL_ARM64};
 pub use files::FileError;
 use go::Go;
 pub use go::{GoError, Module, Unpublished, WrongVersion};
 pub use host_packages::{
     HostPackagesError, Package, ensure_host_packages, ensure_packages, require_tree_builder,
 };
-use host_packages::{ensure_emulator, ensure_for_machines, ensure_tree_builder};
+use host_packages::{ensure_for_machines, ensure_tree_builder};
 pub use image::conformance::TestImages;
 use image::conformance::{self, Compiled};
-pub use image::{Image, OtherImages};
-pub use node_layer::{
-    CgroupDriver, ContainerdConfigError, ContainerdSettings, OomScores, render_containerd_config,
-};
-pub use processor::Processor;
-use program::{
-    AGNHOST, Build, CONFORMANCE, KUBEADM, KUBEADM_CLUSTER_TESTS, KUBEADM_COMMAND_TESTS, KUBERNETES,
-    TEST_PROGRAMS,
-};
-pub use programs::FlannelRelease;
+pub use image::{Image, OtherImages, Tools};
+pub use node_layer::{ContainerdConfigError, ContainerdSettings, OomScores, render_containerd_config};
+use program::{AGNHOST, Build, CONFORMANCE, FLANNEL, KUBERNETES, TEST_PROGRAMS};
 use programs::{FlannelPrograms, Programs};
 use release::Release;
 pub use release::UnknownRelease;
-pub use rootfs::{Debian, Init};
-pub use tree_archive::{pack_tree, tree_archive_name};
-pub use unlisted::{Compiled as CompiledModule, Project};
+pub use rootfs::Debian;
+pub use tree_archive::{TAR_OPTIONS, tree_archive_name};
 use upstream::node_files::NodePrograms;
-pub use windows::{WindowsBuild, ensure_for_windows};
 pub use workspace::CommandError;
 
 use crate::progress::Progress;
@@ -150,39 +135,8 @@ pub fn ensure(
     news::follow(progress, |reporter| make(&Cache::new(&root, reporter), &go, &release, Debian::USUAL))
 }
 
-/// The components for the oldest upgrade that Kubewright makes: of v1.33.4, and of v1.34.3.
-///
-/// Kubernetes comes from conda-forge if `micromamba` is installed. CoreDNS and agnhost are the programs of the newest
-/// release, under the tags of these.
-pub fn ensure_oldest_upgrade(
-    cache: &Path,
-    progress: &mut dyn Progress,
-) -> Result<[ComponentSet; 2], ComponentsError> {
-    let (newest, go, root) = begin(cache, &releases().next().unwrap_or_default(), &KUBERNETES, progress)?;
-    news::follow(progress, |reporter| {
-        let cache = Cache::new(&root, reporter);
-        let set = |release: Release| {
-            let programs = Programs::ensure(&cache, &go, &newest)?.with_release(&cache, &go, &release)?;
-            assemble(&cache, &go, &release, rootfs::ensure(&cache, Debian::USUAL)?, &programs)
-        };
-        Ok([set(release::FORMER)?, set(Release::find("v1.34.3")?)?])
-    })
-}
-
-/// Like [`ensure`], but for virtual machines with an arm64 processor.
-pub fn ensure_arm64(
-    cache: &Path,
-    version: &str,
-    progress: &mut dyn Progress,
-) -> Result<ComponentSet, ComponentsError> {
-    let (release, go, root) = begin(cache, version, &KUBERNETES, progress)?;
-    ensure_emulator(Processor::Arm64, progress)?;
-    let go = go.for_arm64(&ensure_debian(cache, VIRTUAL_ARM64, progress)?);
-    news::follow(progress, |reporter| make(&Cache::new(&root, reporter), &go, &release, VIRTUAL_ARM64))
-}
-
 /// Finds the release, Go and the cache, and checks that the build's source is published before any work starts.
-fn begin(
+pub fn begin(
     cache: &Path,
     version: &str,
     build: &Build,
@@ -208,7 +162,13 @@ pub fn are_there(cache: &Path, version: &str) -> bool {
     })
 }
 
-fn make(cache: &Cache, go: &Go, release: &Release, debian: Debian) -> Result<ComponentSet, ComponentsError> {
+/// Builds the components of a release on a Debian tree.
+pub fn make(
+    cache: &Cache,
+    go: &Go,
+    release: &Release,
+    debian: Debian,
+) -> Result<ComponentSet, ComponentsError> {
     cache.reporter.ahead(Programs::estimate(cache, go, release));
     // Build both in parallel: the Debian tree is bound by network and disk, and the programs by the processors.
     let (rootfs, programs) = thread::scope(|scope| {
@@ -225,7 +185,7 @@ fn make(cache: &Cache, go: &Go, release: &Release, debian: Debian) -> Result<Com
 }
 
 /// Puts programs into images and a node layer.
-fn assemble(
+pub fn assemble(
     cache: &Cache,
     go: &Go,
     release: &Release,
@@ -242,11 +202,6 @@ pub fn releases() -> impl Iterator<Item = String> {
     Release::all().filter(|release| !release.is_candidate()).map(|release| release.tag())
 }
 
-/// The release candidate of the next minor version, if one is known.
-pub fn candidate() -> Option<String> {
-    Release::all().find(Release::is_candidate).map(|release| release.tag())
-}
-
 /// The newest published patch release of a minor version such as `v1.37`.
 pub fn newest_patch(minor: &str) -> Result<String, ComponentsError> {
     Ok(Go::locate()?.resolve(KUBERNETES.module(), minor)?)
@@ -257,70 +212,18 @@ pub fn images_of_nodes(version: &str) -> Result<Vec<String>, ComponentsError> {
     Ok(image::of_kubeadm(&Release::find(version)?))
 }
 
-/// Returns the upstream kubeadm of a release, without building the other components.
-pub fn ensure_reference(
-    cache: &Path,
-    version: &str,
-    progress: &mut dyn Progress,
-) -> Result<PathBuf, ComponentsError> {
-    Ok(ensure_build(cache, version, &KUBEADM, progress)?.join("kubeadm"))
-}
-
-/// Returns the program with kubeadm's own tests of a running cluster.
-pub fn ensure_kubeadm_cluster_tests(
-    cache: &Path,
-    version: &str,
-    progress: &mut dyn Progress,
-) -> Result<PathBuf, ComponentsError> {
-    Ok(ensure_build(cache, version, &KUBEADM_CLUSTER_TESTS, progress)?.join("e2e_kubeadm.test"))
-}
-
-/// Returns the program with kubeadm's own tests of its command line.
-pub fn ensure_kubeadm_command_tests(
-    cache: &Path,
-    version: &str,
-    progress: &mut dyn Progress,
-) -> Result<PathBuf, ComponentsError> {
-    Ok(ensure_build(cache, version, &KUBEADM_COMMAND_TESTS, progress)?.join("cmd.test"))
-}
-
-/// Returns the directory with the programs of one build.
-fn ensure_build(
-    cache: &Path,
-    version: &str,
-    build: &Build,
-    progress: &mut dyn Progress,
-) -> Result<PathBuf, ComponentsError> {
-    let (release, go, root) = begin(cache, version, build, progress)?;
-    news::follow(progress, |reporter| {
-        let cache = Cache::new(&root, reporter);
-        cache.reporter.ahead(go.estimate(&cache, &release, &[build]));
-        go.ensure(&cache, &release, build)
-    })
-}
-
-/// Returns the images of the Pod network Flannel, which clusters get only on request.
+/// Returns the images of the Pod network Flannel, which clusters get only on request. `version` is the Kubernetes version.
 pub fn ensure_flannel(
     cache: &Path,
     version: &str,
     progress: &mut dyn Progress,
 ) -> Result<Vec<Image>, ComponentsError> {
-    ensure_flannel_release(cache, version, FlannelRelease::Current, progress)
-}
-
-/// Returns the images of a release of Flannel. `version` is the Kubernetes version.
-pub fn ensure_flannel_release(
-    cache: &Path,
-    version: &str,
-    flannel: FlannelRelease,
-    progress: &mut dyn Progress,
-) -> Result<Vec<Image>, ComponentsError> {
-    let (release, go, root) = begin(cache, version, flannel.build(), progress)?;
+    let (release, go, root) = begin(cache, version, &FLANNEL, progress)?;
     news::follow(progress, |reporter| {
         let cache = Cache::new(&root, reporter);
-        let programs = FlannelPrograms::ensure(&cache, &go, &release, flannel.build())?;
+        let programs = FlannelPrograms::ensure(&cache, &go, &release)?;
         let rootfs = rootfs::ensure(&cache, Debian::USUAL)?;
-        image::ensure_flannel(&cache, &go.architecture, flannel, &programs, &rootfs)
+        image::ensure_flannel(&cache, &go.architecture, &programs, &rootfs)
     })
 }
 
@@ -392,7 +295,6 @@ pub fn ensure_debian(
     ensure_for_machines(progress)?;
     if !has_debian(cache, debian) {
         ensure_tree_builder(progress)?;
-        debian.foreign.map(|processor| ensure_emulator(processor, progress)).transpose()?;
     }
     let root = absolute(cache).map_err(files::at("find", cache))?;
     news::follow(progress, |reporter| rootfs::ensure(&Cache::new(&root, reporter), debian))
@@ -408,19 +310,6 @@ pub fn unpack_tree(cache: &Path, archive: &Path, progress: &mut dyn Progress) ->
     ensure_for_machines(progress)?;
     let root = absolute(cache).map_err(files::at("find", cache))?;
     news::follow(progress, |reporter| tree_archive::unpack(&Cache::new(&root, reporter), archive)).map(drop)
-}
-
-/// Returns a disk for virtual machines: a Debian tree with the directories of `over` laid over it.
-pub fn ensure_disk(
-    cache: &Path,
-    debian: Debian,
-    over: &[(&str, PathBuf)],
-    progress: &mut dyn Progress,
-) -> Result<DiskImage, ComponentsError> {
-    ensure_host_packages(progress)?;
-    ensure_emulator(disk::processor_of(debian), progress)?;
-    let root = absolute(cache).map_err(files::at("find", cache))?;
-    news::follow(progress, |reporter| disk::ensure(&Cache::new(&root, reporter), debian, over))
 }
 
 impl ComponentSet {
@@ -450,21 +339,6 @@ impl ComponentSet {
         let defaults = workspace::answer(Command::new(&self.containerd).args(["config", "default"]))?;
         Ok(render_containerd_config(&defaults, settings)?)
     }
-}
-
-/// The system-wide cache, for users without a home directory.
-pub const SYSTEM_CACHE: &str = "/var/cache/kubewright";
-
-/// The default cache directory: `$KUBEWRIGHT_CACHE`, or `kubewright` in the user's cache directory.
-pub fn default_cache_dir() -> PathBuf {
-    cache_dir(|name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from))
-}
-
-fn cache_dir(variable: impl Fn(&str) -> Option<PathBuf>) -> PathBuf {
-    variable("KUBEWRIGHT_CACHE")
-        .or_else(|| Some(variable("XDG_CACHE_HOME")?.join("kubewright")))
-        .or_else(|| Some(variable("HOME")?.join(".cache/kubewright")))
-        .unwrap_or_else(|| PathBuf::from(SYSTEM_CACHE))
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ enum News {
 
 /// Sends progress events from any thread.
 #[derive(Clone)]
-pub(super) struct Reporter(Sender<News>);
+pub struct Reporter(Sender<News>);
 
 impl Reporter {
     pub fn tell(&self, line: String) {
@@ -42,7 +42,7 @@ impl Reporter {
         self.send(News::Downloading(build));
     }
 
-    pub fn compiling(&self, build: &'static str, compilation: Compilation) {
+    pub(super) fn compiling(&self, build: &'static str, compilation: Compilation) {
         self.send(News::Compiling(build, compilation));
     }
 
@@ -57,7 +57,7 @@ impl Reporter {
 }
 
 /// Runs `work` on another thread, and forwards its events to `progress` until it is done.
-pub(super) fn follow<T: Send>(progress: &mut dyn Progress, work: impl FnOnce(Reporter) -> T + Send) -> T {
+pub fn follow<T: Send>(progress: &mut dyn Progress, work: impl FnOnce(Reporter) -> T + Send) -> T {
     let (sender, news) = mpsc::channel();
     thread::scope(|scope| {
         let work = scope.spawn(|| work(Reporter(sender)));

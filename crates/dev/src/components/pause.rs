@@ -16,7 +16,7 @@ const FLAGS: &[&str] = &["-O2", "-static", "-s"];
 const PROBE: Probe = Probe { arguments: &["-v"], line: "pause.c {pause}" };
 
 /// Returns the directory with the program.
-pub(super) fn ensure(cache: &Cache, go: &Go, release: &Release) -> Result<PathBuf, ComponentsError> {
+pub fn ensure(cache: &Cache, go: &Go, release: &Release) -> Result<PathBuf, ComponentsError> {
     let parts = [SOURCE, release.pause, &go.architecture].into_iter().chain(FLAGS.iter().copied());
     let entry = Entry { kind: "programs", name: format!("pause-{}", release.pause), key: Key::of(parts) };
     cache.ensure(&entry, |workspace| {

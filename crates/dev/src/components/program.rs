@@ -5,7 +5,7 @@
 
 /// A program of a [`Build`].
 #[derive(Debug)]
-pub(super) struct Program {
+pub struct Program {
     pub name: &'static str,
     pub package: &'static str,
     pub probe: Probe,
@@ -13,7 +13,7 @@ pub(super) struct Program {
 
 /// How to get a program's version.
 #[derive(Debug)]
-pub(super) struct Probe {
+pub struct Probe {
     pub arguments: &'static [&'static str],
     /// A line that the program must print, ignoring surrounding white space.
     pub line: &'static str,
@@ -21,7 +21,7 @@ pub(super) struct Probe {
 
 /// Programs that one run of Go compiles, since they share a version and flags.
 #[derive(Debug)]
-pub(super) struct Build {
+pub struct Build {
     pub name: &'static str,
     /// Go modules, all of the same version.
     pub modules: &'static [&'static str],
@@ -47,7 +47,7 @@ impl Build {
 
 /// Changes to the requirements that the modules have published.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Requirements {
+pub struct Requirements {
     /// Modules with their versions, which replace older ones.
     pub newer: &'static [&'static str],
     pub left_out: &'static [LeftOut],
@@ -55,7 +55,7 @@ pub(super) struct Requirements {
 
 /// A module that no test needs, and the stub that replaces it.
 #[derive(Debug)]
-pub(super) struct LeftOut {
+pub struct LeftOut {
     pub module: &'static str,
     /// The package of the module that others use.
     pub package: &'static str,
@@ -66,7 +66,7 @@ const AS_PUBLISHED: Requirements = Requirements { newer: &[], left_out: &[] };
 
 /// What packages are compiled for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub enum Purpose {
     /// The packages are programs.
     Use,
     /// The packages' tests are compiled into a program.
@@ -77,7 +77,7 @@ pub(super) enum Purpose {
 
 /// What is linked into a program. All programs are static, so they run in any root file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Linking {
+pub enum Linking {
     Go,
     /// Go, and C libraries of this host.
     GoAndC,
@@ -85,9 +85,8 @@ pub(super) enum Linking {
 
 /// All builds, for tests that check each of them.
 #[cfg(test)]
-pub(super) const BUILDS: &[Build] = &[
+pub const BUILDS: &[Build] = &[
     KUBERNETES,
-    KUBEADM,
     AGNHOST,
     ETCD,
     CONTAINERD,
@@ -98,12 +97,10 @@ pub(super) const BUILDS: &[Build] = &[
     FLANNEL_PLUGIN,
     CONFORMANCE,
     TEST_PROGRAMS,
-    LOG_RUNNER,
-    WINDOWS_NODE,
 ];
 
 /// The Kubernetes components and upstream kubeadm.
-pub(super) const KUBERNETES: Build = Build {
+pub const KUBERNETES: Build = Build {
     name: "kubernetes",
     modules: &["k8s.io/kubernetes"],
     version: "v{kubernetes}",
@@ -134,24 +131,10 @@ pub(super) const KUBERNETES: Build = Build {
     seconds: 1450,
 };
 
-/// Only upstream kubeadm, for releases whose other components are not needed.
-pub(super) const KUBEADM: Build = Build {
-    name: "kubeadm",
-    modules: &["k8s.io/kubernetes"],
-    version: "v{kubernetes}",
-    requirements: AS_PUBLISHED,
-    programs: &[REFERENCE],
-    purpose: Purpose::Use,
-    linking: Linking::Go,
-    tags: &[],
-    variables: KUBERNETES_VARIABLES,
-    seconds: 500,
-};
-
-const REFERENCE: Program =
+pub const REFERENCE: Program =
     program("kubeadm", "k8s.io/kubernetes/cmd/kubeadm", &["version", "-o", "short"], "v{kubernetes}");
-const KUBELET: Program = program("kubelet", "k8s.io/kubernetes/cmd/kubelet", VERSION, KUBERNETES_VERSION);
-const KUBE_PROXY: Program =
+pub const KUBELET: Program = program("kubelet", "k8s.io/kubernetes/cmd/kubelet", VERSION, KUBERNETES_VERSION);
+pub const KUBE_PROXY: Program =
     program("kube-proxy", "k8s.io/kubernetes/cmd/kube-proxy", VERSION, KUBERNETES_VERSION);
 
 /// Without these variables, programs report v0.0.0, which no version check accepts.
@@ -164,7 +147,7 @@ const KUBERNETES_VARIABLES: &[&str] = &[
 ];
 
 /// What Pods of end-to-end tests run.
-pub(super) const AGNHOST: Build = Build {
+pub const AGNHOST: Build = Build {
     name: "agnhost",
     modules: &["k8s.io/kubernetes"],
     version: "v{kubernetes}",
@@ -182,7 +165,7 @@ pub(super) const AGNHOST: Build = Build {
     seconds: 15,
 };
 
-pub(super) const ETCD: Build = Build {
+pub const ETCD: Build = Build {
     name: "etcd",
     modules: &["go.etcd.io/etcd/server/v3", "go.etcd.io/etcd/etcdctl/v3", "go.etcd.io/etcd/etcdutl/v3"],
     version: "v{etcd}",
@@ -199,7 +182,7 @@ pub(super) const ETCD: Build = Build {
     seconds: 150,
 };
 
-pub(super) const CONTAINERD: Build = Build {
+pub const CONTAINERD: Build = Build {
     name: "containerd",
     modules: &["github.com/containerd/containerd/v2"],
     version: "v{containerd}",
@@ -232,7 +215,7 @@ pub(super) const CONTAINERD: Build = Build {
 };
 
 /// runc must be able to filter system calls: without that, every Pod sandbox fails.
-pub(super) const RUNC: Build = Build {
+pub const RUNC: Build = Build {
     name: "runc",
     modules: &["github.com/opencontainers/runc"],
     version: "v{runc}",
@@ -245,7 +228,7 @@ pub(super) const RUNC: Build = Build {
     seconds: 25,
 };
 
-pub(super) const CNI_PLUGINS: Build = Build {
+pub const CNI_PLUGINS: Build = Build {
     name: "cni-plugins",
     modules: &["github.com/containernetworking/plugins"],
     version: "v{cni_plugins}",
@@ -289,7 +272,7 @@ pub(super) const CNI_PLUGINS: Build = Build {
     seconds: 15,
 };
 
-pub(super) const COREDNS: Build = Build {
+pub const COREDNS: Build = Build {
     name: "coredns",
     modules: &["github.com/coredns/coredns"],
     version: "v{coredns}",
@@ -304,7 +287,7 @@ pub(super) const COREDNS: Build = Build {
 
 /// The Pod network Flannel, which is built on request. The version is that of the manifest in
 /// `crates/kubeadm/src/network/published`.
-pub(super) const FLANNEL: Build = Build {
+pub const FLANNEL: Build = Build {
     name: "flannel",
     modules: &["github.com/flannel-io/flannel"],
     version: "v0.28.10",
@@ -324,17 +307,9 @@ pub(super) const FLANNEL: Build = Build {
     seconds: 120,
 };
 
-/// The Flannel that clusters of Kubewright 0.3.0 run.
-pub(super) const FORMER_FLANNEL: Build = Build {
-    version: "v0.28.11",
-    programs: &[program("flanneld", "github.com/flannel-io/flannel", VERSION, "v0.28.11")],
-    variables: &["github.com/flannel-io/flannel/pkg/version.Version=v0.28.11"],
-    ..FLANNEL
-};
-
 /// The CNI plugin that connects each Pod to Flannel. This is the last version that was published as a part of
 /// the CNI plugins. With the newer library it understands the configuration in today's manifest.
-pub(super) const FLANNEL_PLUGIN: Build = Build {
+pub const FLANNEL_PLUGIN: Build = Build {
     name: "flannel-plugin",
     modules: &["github.com/containernetworking/plugins"],
     version: "v0.9.1",
@@ -354,7 +329,7 @@ pub(super) const FLANNEL_PLUGIN: Build = Build {
 
 /// Upstream's own tests, of clusters and of nodes. Only the first reports its version, but both know the
 /// images of their release.
-pub(super) const CONFORMANCE: Build = Build {
+pub const CONFORMANCE: Build = Build {
     name: "conformance",
     modules: &["k8s.io/kubernetes"],
     version: "v{kubernetes}",
@@ -370,25 +345,9 @@ pub(super) const CONFORMANCE: Build = Build {
     seconds: 900,
 };
 
-/// kubeadm's own tests of a running cluster.
-pub(super) const KUBEADM_CLUSTER_TESTS: Build = Build {
-    name: "kubeadm-cluster-tests",
-    programs: &[program("e2e_kubeadm.test", "k8s.io/kubernetes/test/e2e_kubeadm", LIST_TESTS, "TestE2E")],
-    seconds: 200,
-    ..CONFORMANCE
-};
-
-/// kubeadm's own tests of its command line.
-pub(super) const KUBEADM_COMMAND_TESTS: Build = Build {
-    name: "kubeadm-command-tests",
-    programs: &[program("cmd.test", "k8s.io/kubernetes/cmd/kubeadm/test/cmd", LIST_TESTS, "TestCmdVersion")],
-    seconds: 30,
-    ..CONFORMANCE
-};
-
 /// Small programs that only the Pods of those tests run. The official image has sample-apiserver v0.29.2;
 /// this uses the release's own version, whose packages are compiled anyway.
-pub(super) const TEST_PROGRAMS: Build = Build {
+pub const TEST_PROGRAMS: Build = Build {
     name: "test-programs",
     modules: &["k8s.io/kubernetes"],
     version: "v{kubernetes}",
@@ -404,37 +363,16 @@ pub(super) const TEST_PROGRAMS: Build = Build {
     seconds: 20,
 };
 
-/// The program under which the kubelet of a Windows node runs. It has no version to report.
-pub(super) const LOG_RUNNER: Build = Build {
-    name: "kube-log-runner",
-    programs: &[program(
-        "kube-log-runner",
-        "k8s.io/component-base/logs/kube-log-runner",
-        &["--help"],
-        "-also-stdout",
-    )],
-    variables: &[],
-    seconds: 20,
-    ..KUBEADM
-};
-
-/// The Kubernetes components of a Windows node.
-pub(super) const WINDOWS_NODE: Build =
-    Build { name: "windows-node", programs: &[KUBELET, KUBE_PROXY], seconds: 700, ..KUBEADM };
-
-/// Flannel needs C only on Linux.
-pub(super) const WINDOWS_FLANNEL: Build = Build { linking: Linking::Go, tags: &[], ..FLANNEL };
-
 /// The program of a build with [`Purpose::Own`]. It has no version to probe.
-pub(super) const OWN: Program = program("own", "./own", &[], "");
+pub const OWN: Program = program("own", "./own", &[], "");
 
-const LIST_TESTS: &[&str] = &["--test.list=."];
 const LIST_IMAGES: &[&str] = &["--list-images"];
 const AGNHOST_IMAGE: &str = "registry.k8s.io/e2e-test-images/agnhost:{agnhost}";
 const VERSION: &[&str] = &["--version"];
 const KUBERNETES_VERSION: &str = "Kubernetes v{kubernetes}";
 
-const fn program(
+/// A program, with the arguments and the line of its [`Probe`].
+pub const fn program(
     name: &'static str,
     package: &'static str,
     arguments: &'static [&'static str],

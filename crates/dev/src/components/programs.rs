@@ -8,19 +8,19 @@ use super::ComponentsError;
 use super::cache::Cache;
 use super::estimate::Estimate;
 use super::go::Go;
+use super::image::Tools;
+use super::pause;
 use super::program::{
-    AGNHOST, Build, CNI_PLUGINS, CONTAINERD, COREDNS, ETCD, FLANNEL, FLANNEL_PLUGIN, FORMER_FLANNEL,
-    KUBERNETES, RUNC,
+    AGNHOST, Build, CNI_PLUGINS, CONTAINERD, COREDNS, ETCD, FLANNEL, FLANNEL_PLUGIN, KUBERNETES, RUNC,
 };
 use super::release::Release;
-use super::{packaged, pause};
 
 /// The builds that a cluster needs, in build order.
 const BUILDS: &[&Build] = &[&KUBERNETES, &AGNHOST, &ETCD, &CONTAINERD, &RUNC, &CNI_PLUGINS, &COREDNS];
 
 /// The directory of each build. The programs in it have the names of the table.
 #[derive(Debug)]
-pub(super) struct Programs {
+pub struct Programs {
     pub kubernetes: PathBuf,
     pub agnhost: PathBuf,
     pub etcd: PathBuf,
@@ -29,8 +29,8 @@ pub(super) struct Programs {
     pub cni_plugins: PathBuf,
     pub coredns: PathBuf,
     pub pause: PathBuf,
-    /// Whether the programs of Kubernetes need the system's loader in their images.
-    pub need_loader: bool,
+    /// What the programs of Kubernetes need in their images, if they are not static.
+    pub kubernetes_tools: Option<&'static Tools>,
 }
 
 impl Programs {
@@ -61,66 +61,23 @@ impl Programs {
             cni_plugins: ensure(&CNI_PLUGINS)?,
             coredns: ensure(&COREDNS)?,
             pause: pause::ensure(cache, go, release)?,
-            need_loader: false,
+            kubernetes_tools: None,
         })
-    }
-
-    /// These programs, with Kubernetes, etcd and pause of another release. Kubernetes is compiled only if no package can be had.
-    pub fn with_release(self, cache: &Cache, go: &Go, release: &Release) -> Result<Self, ComponentsError> {
-        let is_packaged = packaged::are_available(go);
-        let kubernetes = if is_packaged {
-            packaged::ensure(cache, release)?
-        } else {
-            go.ensure(cache, release, &KUBERNETES)?
-        };
-        let (etcd, pause) = (go.ensure(cache, release, &ETCD)?, pause::ensure(cache, go, release)?);
-        Ok(Self { kubernetes, etcd, pause, need_loader: is_packaged, ..self })
-    }
-}
-
-/// A release of Flannel that can be compiled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FlannelRelease {
-    /// The release that new clusters get.
-    Current,
-    /// The release that clusters of Kubewright 0.3.0 run.
-    Former,
-}
-
-impl FlannelRelease {
-    /// All releases, beginning with the default.
-    pub const ALL: [Self; 2] = [Self::Current, Self::Former];
-
-    /// Flannel's version, with its `v`.
-    pub fn version(self) -> &'static str {
-        self.build().version
-    }
-
-    pub(super) fn build(self) -> &'static Build {
-        match self {
-            Self::Current => &FLANNEL,
-            Self::Former => &FORMER_FLANNEL,
-        }
     }
 }
 
 /// The directories of Flannel's programs, which are built only on request.
 #[derive(Debug)]
-pub(super) struct FlannelPrograms {
+pub struct FlannelPrograms {
     pub daemon: PathBuf,
     pub plugin: PathBuf,
 }
 
 impl FlannelPrograms {
-    pub fn ensure(
-        cache: &Cache,
-        go: &Go,
-        release: &Release,
-        daemon: &Build,
-    ) -> Result<Self, ComponentsError> {
-        cache.reporter.ahead(go.estimate(cache, release, &[daemon, &FLANNEL_PLUGIN]));
+    pub fn ensure(cache: &Cache, go: &Go, release: &Release) -> Result<Self, ComponentsError> {
+        cache.reporter.ahead(go.estimate(cache, release, &[&FLANNEL, &FLANNEL_PLUGIN]));
         Ok(Self {
-            daemon: go.ensure(cache, release, daemon)?,
+            daemon: go.ensure(cache, release, &FLANNEL)?,
             plugin: go.ensure(cache, release, &FLANNEL_PLUGIN)?,
         })
     }

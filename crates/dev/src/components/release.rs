@@ -8,22 +8,13 @@ use upstream::{Facts, pins};
 
 /// A Kubernetes release and the versions of all that runs with it, without the leading `v`.
 #[derive(Clone, Debug)]
-pub(super) struct Release {
+pub struct Release {
     pub kubernetes: Cow<'static, str>,
     pub etcd: Cow<'static, str>,
     pub coredns: &'static str,
     pub pause: &'static str,
     pub agnhost: &'static str,
 }
-
-/// The release before the oldest one. Kubewright upgrades its clusters, and creates none.
-pub(super) const FORMER: Release = Release {
-    kubernetes: Cow::Borrowed("1.33.4"),
-    etcd: Cow::Borrowed("3.5.21"),
-    coredns: "1.12.0",
-    pause: "3.10",
-    agnhost: "2.53",
-};
 
 /// A version whose minor version is unknown.
 #[derive(Debug, thiserror::Error)]

@@ -7,10 +7,9 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use super::ComponentsError;
-use super::Processor;
 use super::cache::{Cache, Entry, Key};
 use super::files;
-use super::workspace::answer;
+use super::workspace::{Workspace, answer};
 
 /// A Debian release, with additional packages.
 #[derive(Clone, Copy, Debug)]
@@ -18,22 +17,18 @@ pub struct Debian {
     /// The code name, such as `bookworm`.
     pub suite: &'static str,
     pub further: &'static [&'static str],
-    pub init: Init,
-    /// The processor, if it is not that of this host.
-    pub foreign: Option<Processor>,
-}
-
-/// The init system of a machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Init {
-    Systemd,
-    /// System V init with OpenRC.
-    OpenRc,
+    /// Those of the usual packages that this tree lacks.
+    pub without: &'static [&'static str],
+    /// Debian's name for the architecture, if it is not that of this host.
+    pub architecture: Option<&'static str>,
+    /// Changes the tree after debootstrap. The cache does not notice if this changes.
+    pub adjust: fn(&Workspace) -> Result<(), ComponentsError>,
 }
 
 impl Debian {
     /// The default for machines. It is the last stable release whose systemd boots on cgroup v1.
-    pub const USUAL: Debian = Debian { suite: "bookworm", further: &[], init: Init::Systemd, foreign: None };
+    pub const USUAL: Debian =
+        Debian { suite: "bookworm", further: &[], without: &[], architecture: None, adjust: |_| Ok(()) };
 }
 
 /// What a node has before anything of Kubernetes is installed, apart from Debian's minimal base.
@@ -61,16 +56,6 @@ const PACKAGES: &[&str] = &[
     "util-linux",
 ];
 
-/// The packages in [`PACKAGES`] that provide systemd.
-const SYSTEMD: &[&str] = &["systemd", "systemd-sysv"];
-
-/// The replacements for systemd. OpenRC then replaces the rc system that debootstrap installs with sysvinit.
-const SYSTEM_V: &str = "sysvinit-core";
-const OPENRC: &str = "openrc";
-
-/// The directory of OpenRC's runlevel links. Debian's default scripts there are meant for real hardware.
-const RUNLEVELS: &str = "etc/runlevels";
-
 /// Services that are installed for tests to use, but not configured.
 const UNUSED: &[&str] = &["haproxy", "keepalived"];
 
@@ -87,36 +72,31 @@ const MIRROR_SCHEMES: &[&str] = &["http://", "https://", "ftp://", "file:", "ssh
 const REVISION: &str = "2";
 
 /// The packages of a tree, separated by commas.
-fn packages(Debian { further, init, .. }: Debian) -> String {
-    let packages = match init {
-        Init::Systemd => [PACKAGES, further].concat(),
-        Init::OpenRc => {
-            let others = PACKAGES.iter().filter(|package| !SYSTEMD.contains(package)).copied();
-            others.chain([SYSTEM_V]).chain(further.iter().copied()).collect()
-        }
-    };
+fn packages(Debian { further, without, .. }: Debian) -> String {
+    let usual = PACKAGES.iter().filter(|package| !without.contains(package));
+    let packages: Vec<&str> = usual.chain(further).copied().collect();
     packages.join(",")
 }
 
 /// Debian's name for the processor of a tree.
 fn architecture(debian: Debian) -> &'static str {
-    match (debian.foreign, std::env::consts::ARCH) {
-        (Some(Processor::Amd64), _) | (None, "x86_64") => "amd64",
-        (Some(Processor::Arm64), _) | (None, "aarch64") => "arm64",
-        (None, "arm") => "armhf",
-        (None, "powerpc64") => "ppc64el",
-        (None, other) => other,
-    }
+    debian.architecture.unwrap_or(match std::env::consts::ARCH {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        "arm" => "armhf",
+        "powerpc64" => "ppc64el",
+        other => other,
+    })
 }
 
 /// The tree's entry in the cache.
-pub(super) fn entry(debian: Debian) -> Entry {
+pub fn entry(debian: Debian) -> Entry {
     let parts = [REVISION, debian.suite, architecture(debian), &packages(debian), &LEFTOVERS.join(",")];
     Entry { kind: "rootfs", name: debian.suite.to_owned(), key: Key::of(parts) }
 }
 
 /// Returns the tree, and builds it if it is not cached.
-pub(super) fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, ComponentsError> {
+pub fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, ComponentsError> {
     cache.ensure(&entry(debian), |workspace| {
         let mut debootstrap = workspace.contained("debootstrap");
         debootstrap.args([
@@ -128,31 +108,12 @@ pub(super) fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, Component
         ]);
         debootstrap.arg(debian.suite).arg(&workspace.result);
         debootstrap.args(mirror()?);
-        let proxies: Vec<_> = proxy()?
-            .into_iter()
-            .flat_map(|proxy| [("http_proxy", proxy.clone()), ("https_proxy", proxy)])
-            .collect();
-        workspace.run(debootstrap.envs(proxies.clone()))?;
+        workspace.run(debootstrap.envs(proxy_variables()?))?;
         for service in UNUSED {
             let link = format!("etc/systemd/system/multi-user.target.wants/{service}.service");
             files::remove_file(&workspace.result.join(link))?;
         }
-        if debian.init == Init::OpenRc {
-            let mut apt = workspace.contained("chroot");
-            apt.arg(&workspace.result).args([
-                "apt-get",
-                "install",
-                "--yes",
-                "--no-install-recommends",
-                OPENRC,
-            ]);
-            workspace.run(apt.env("TMPDIR", "/tmp").envs(proxies))?;
-            for level in ["sysinit", "boot", "default", "recovery", "off"] {
-                let directory = workspace.result.join(RUNLEVELS).join(level);
-                files::remove_directory(&directory)?;
-                files::create_directory(&directory)?;
-            }
-        }
+        (debian.adjust)(workspace)?;
         for directory in LEFTOVERS.iter().map(|directory| workspace.result.join(directory)) {
             files::remove_directory(&directory)?;
             files::create_directory(&directory)?;
@@ -197,10 +158,11 @@ fn addresses(source: &str) -> Vec<String> {
     complete_mirrors.collect()
 }
 
-/// The HTTP proxy that this host's apt uses.
-fn proxy() -> Result<Option<String>, ComponentsError> {
+/// The environment that names the HTTP proxy of this host's apt.
+pub fn proxy_variables() -> Result<Vec<(&'static str, String)>, ComponentsError> {
     let said = answer(Command::new("apt-config").args(["shell", "proxy", "Acquire::http::Proxy"]))?;
-    Ok(parse_proxy(&said).map(str::to_owned))
+    let variables = |proxy: &str| ["http_proxy", "https_proxy"].map(|name| (name, proxy.to_owned()));
+    Ok(parse_proxy(&said).into_iter().flat_map(variables).collect())
 }
 
 fn parse_proxy(assignment: &str) -> Option<&str> {

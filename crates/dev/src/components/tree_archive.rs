@@ -10,25 +10,14 @@ use std::process::Command;
 use super::cache::Cache;
 use super::kernel::path_of_open;
 use super::rootfs::{self, Debian};
-use super::workspace::answer;
 use super::{ComponentsError, files};
 
 /// Options that keep owners and file capabilities, whatever users this host has.
-const EXACT: [&str; 3] = ["--numeric-owner", "--xattrs", "--xattrs-include=security.capability"];
+pub const TAR_OPTIONS: [&str; 3] = ["--numeric-owner", "--xattrs", "--xattrs-include=security.capability"];
 
 /// The name of the archive in a release, for a processor such as `amd64`.
 pub fn tree_archive_name(processor: &str) -> String {
     format!("kubewright-v{}-machine-tree-{processor}.tar.gz", env!("CARGO_PKG_VERSION"))
-}
-
-/// Writes the archive of a tree.
-pub fn pack_tree(tree: &Path, archive: &Path) -> Result<(), ComponentsError> {
-    let mut tar = Command::new("tar");
-    tar.args(["--create", "--gzip", "--sort=name"]).args(EXACT).arg("--file").arg(archive);
-    // Private keys are not published. Each host creates its own.
-    tar.arg("--exclude=ssh_host_*");
-    answer(tar.arg("--directory").args(tree.parent()).args(tree.file_name()))?;
-    Ok(())
 }
 
 /// Unpacks an archive into the cache, unless the cache has the tree already.
@@ -40,7 +29,7 @@ pub(super) fn unpack(cache: &Cache, archive: &Path) -> Result<PathBuf, Component
         let file = File::open(archive).map_err(files::at("open", archive))?;
         let opened = path_of_open(&file);
         let mut tar = Command::new("tar");
-        tar.args(["--extract", "--gzip", "--same-permissions"]).args(EXACT).args(["--file", &opened]);
+        tar.args(["--extract", "--gzip", "--same-permissions"]).args(TAR_OPTIONS).args(["--file", &opened]);
         workspace.run(tar.arg("--directory").arg(&workspace.scratch))?;
         let tree = workspace.scratch.join(entry.directory());
         if !tree.is_dir() || tree.is_symlink() {
@@ -60,12 +49,13 @@ mod tests {
 
     use super::super::news;
     use super::super::test_directory::TestDirectory;
+    use super::super::workspace::answer;
     use super::*;
 
     fn pack_and_unpack(name: &str, directory: &Path) -> Result<PathBuf, ComponentsError> {
         let (tree, archive) = (directory.join(name), directory.join("tree.tar.gz"));
         files::write(&tree.join("etc/os-release"), "ID=debian\n")?;
-        pack_tree(&tree, &archive)?;
+        answer(Command::new("tar").arg("-czf").arg(&archive).arg("-C").arg(directory).arg(name))?;
         news::follow(&mut |_: &str| (), |reporter| {
             unpack(&Cache::new(&directory.join("cache"), reporter), &archive)
         })

@@ -35,7 +35,7 @@ pub enum CommandError {
 }
 
 /// The directories in which an entry is built.
-pub(super) struct Workspace {
+pub struct Workspace {
     /// Becomes the entry.
     pub result: PathBuf,
     /// For intermediate files.
@@ -93,7 +93,7 @@ impl Workspace {
 }
 
 /// Runs a query command and returns its standard output.
-pub(super) fn answer(command: &mut Command) -> Result<String, CommandError> {
+pub fn answer(command: &mut Command) -> Result<String, CommandError> {
     let output = command
         .stdin(Stdio::null())
         .output()

@@ -7,11 +7,8 @@ use std::time::{Duration, Instant};
 use super::enter;
 use super::exec::ExecError;
 use super::host_command::{HostCommandError, run};
-use super::machine::Machine;
+use super::machine::{Machine, root_of};
 
-/// Timeout for a boot, even on a busy host. An emulated processor gets a longer one.
-const BOOT_TIMEOUT: Duration = Duration::from_secs(120);
-const EMULATED_BOOT_TIMEOUT: Duration = Duration::from_secs(900);
 const BOOT_POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// systemd's private control socket.
@@ -73,13 +70,16 @@ pub fn start(lock: &File, machine: &Machine) -> Result<(), BootError> {
     Ok(())
 }
 
-/// Waits until the init system has started what it is to start at boot.
-pub fn wait_for_services(machine: &Machine) -> Result<Boot, BootError> {
+/// Waits until the init system has started what it is to start at boot. `state_of` returns its state.
+pub fn wait_for_services(
+    machine: &Machine,
+    patience: Duration,
+    state_of: fn(&Machine, Duration) -> Result<String, BootError>,
+) -> Result<Boot, BootError> {
     let begin = Instant::now();
-    let patience = if machine.is_virtual() { EMULATED_BOOT_TIMEOUT } else { BOOT_TIMEOUT };
     loop {
         let left = patience.saturating_sub(begin.elapsed());
-        let state = if machine.is_virtual() { ask(machine, left)? } else { observe(machine, left)? };
+        let state = state_of(machine, left)?;
         let failed_units = match state.as_str() {
             "running" => Vec::new(),
             "degraded" => failed_units(machine)?,
@@ -97,15 +97,15 @@ pub fn wait_for_services(machine: &Machine) -> Result<Boot, BootError> {
 }
 
 /// The state that the init system reports. This may block for up to `patience`.
-fn observe(machine: &Machine, patience: Duration) -> Result<String, BootError> {
-    let Some(init) = machine.init()? else {
-        return if machine.has_processes().map_err(ExecError::from)? {
+pub(super) fn observe(machine: &Machine, patience: Duration) -> Result<String, BootError> {
+    let Some(init) = machine.init_process()? else {
+        return if !machine.processes().map_err(ExecError::from)?.is_empty() {
             Ok("on its way".to_owned())
         } else {
             Err(BootError::Stopped { machine: machine.to_string(), console: machine.end_of_console() })
         };
     };
-    let root = PathBuf::from(format!("/proc/{}/root", init.as_raw_nonzero()));
+    let root = root_of(init);
     if !root.join(SYSTEMD_SOCKET).exists() {
         let level = std::fs::read_to_string(root.join(OPENRC_LEVEL)).unwrap_or_default();
         let is_up = level == "default" && !root.join(OPENRC_STARTING).exists();
@@ -115,7 +115,7 @@ fn observe(machine: &Machine, patience: Duration) -> Result<String, BootError> {
 }
 
 /// Asks systemd itself.
-fn ask(machine: &Machine, patience: Duration) -> Result<String, BootError> {
+pub fn ask(machine: &Machine, patience: Duration) -> Result<String, BootError> {
     let asked = machine.command(&["systemctl", "is-system-running", "--wait"]).timeout(patience).run();
     match asked {
         Ok(output) => Ok(output.text().trim().to_owned()),

@@ -23,7 +23,6 @@ use super::reservation::{ReservationError, TABLE, Table};
 use super::slot::{MachineIndex, Slot};
 use super::spec::{self, LayOutError, MachineSpec};
 use super::teardown::{self, DirectoryError};
-use super::vm::{self, Hardware, PowerError, SaveError, SavedMachine};
 
 /// A machine that can't be made, started or removed.
 #[derive(Debug, thiserror::Error)]
@@ -52,12 +51,9 @@ pub enum ClaimError {
     /// The machine doesn't come up.
     #[error(transparent)]
     Boot(#[from] BootError),
-    /// The virtual machine can't be switched on.
+    /// The driver of another kind of machine has failed.
     #[error(transparent)]
-    Power(#[from] PowerError),
-    /// The virtual machine can't be saved.
-    #[error(transparent)]
-    Save(#[from] SaveError),
+    Driver(Box<dyn std::error::Error + Send + Sync>),
     /// A file of the cluster can't be written.
     #[error("{path} can't be written")]
     Write { path: PathBuf, source: io::Error },
@@ -100,6 +96,16 @@ impl Claim<'_> {
         self.slot
     }
 
+    /// The cluster's lock file, which commands on its behalf inherit.
+    pub fn lock(&self) -> &File {
+        &self.lock
+    }
+
+    /// The machine with this identity, whether or not it has been created.
+    pub fn machine(&self, identity: &Identity) -> Machine {
+        self.lab.machine_at(identity.clone())
+    }
+
     /// The machines that have been announced and not been removed, each with the stage that it has reached.
     pub fn machines(&self) -> Vec<(Machine, Stage)> {
         let recorded = self.record().state().machines.clone();
@@ -128,7 +134,7 @@ impl Claim<'_> {
         identity: &Identity,
         spec: &MachineSpec,
     ) -> Result<(Machine, Boot), ClaimError> {
-        let machine = self.lab.machine_at(identity.clone());
+        let machine = self.machine(identity);
         let base = base_files(identity, &spec.layers)?;
         spec::lay_out(&self.lock, machine.directory(), &base, spec)?;
         self.write_plan(&machine, spec)?;
@@ -136,57 +142,22 @@ impl Claim<'_> {
         Ok((machine, boot))
     }
 
-    /// Creates an announced machine as a virtual machine, and boots it.
-    pub fn create_virtual_machine(
-        &self,
-        identity: &Identity,
-        hardware: &Hardware,
-    ) -> Result<(Machine, Boot), ClaimError> {
-        let machine = self.lab.machine_at(identity.clone());
-        let path = machine.directory();
-        std::fs::create_dir_all(path).map_err(|source| ClaimError::Write { path: path.into(), source })?;
-        vm::create_disk(&self.lock, path, hardware)?;
-        let boot = self.start(&machine)?;
-        Ok((machine, boot))
-    }
-
-    /// Changes the hardware of a stopped virtual machine. It keeps its disk.
-    pub fn change_hardware(&self, machine: &Machine, hardware: &Hardware) -> Result<(), ClaimError> {
-        let path = machine.directory();
-        hardware.keep(path).map_err(|source| ClaimError::Write { path: path.into(), source })
-    }
-
-    /// Saves the memory and the disk of a running virtual machine into a directory, and stops the machine.
-    pub fn save(&self, machine: &Machine, target: &Path) -> Result<SavedMachine, ClaimError> {
-        Ok(vm::save(machine, target)?)
-    }
-
     /// Boots a stopped machine with its existing files.
     pub fn start(&self, machine: &Machine) -> Result<Boot, ClaimError> {
         let identity = machine.identity();
-        let group = identity.group();
-        if machine.is_virtual() {
-            // Kill leftover SSH connections, which broke when the machine stopped.
-            machine.kill()?;
-        }
-        // Start with fresh cgroups, as after a real boot. With those of earlier Pods, a kubelet would spend
-        // minutes before it starts any.
-        self.lab.hierarchies.remove(&group)?;
-        self.lab.hierarchies.ensure(&group)?;
-        let (slot, index, scratch) = (identity.slot, identity.index, self.scratch()?);
-        if machine.is_virtual() {
-            network::wire_virtual_machine(&self.lock, slot, index, &scratch)?;
-            vm::start(&self.lock, machine, self.lab.hierarchies.directories(&group))?;
-        } else {
-            network::wire_machine(&self.lock, slot, index, &scratch)?;
-            boot::start(&self.lock, machine)?;
-        }
-        let boot = boot::wait_for_services(machine)?;
+        let boot = machine.driver().start(self, machine)?;
         if self.record().state().machines.get(&identity.name).is_some_and(|was| was.stage == Stage::Announced)
         {
             self.reached(machine, Stage::Booted)?;
         }
         Ok(boot)
+    }
+
+    /// Gives a stopped machine fresh cgroups, as after a real boot. With those of earlier Pods, a kubelet would spend
+    /// minutes before it starts any.
+    pub fn recreate_groups(&self, machine: &Machine) -> Result<(), CgroupError> {
+        self.lab.hierarchies.remove(&machine.group())?;
+        self.lab.hierarchies.ensure(&machine.group())
     }
 
     /// Records that a machine has reached a stage.
@@ -238,7 +209,7 @@ impl Claim<'_> {
     }
 
     /// A directory for the temporary files of commands.
-    fn scratch(&self) -> Result<PathBuf, ClaimError> {
+    pub fn scratch(&self) -> Result<PathBuf, ClaimError> {
         let path = self.directory.join("scratch");
         std::fs::create_dir_all(&path).map_err(|source| ClaimError::Write { path: path.clone(), source })?;
         Ok(path)

@@ -10,22 +10,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::causes::in_a_line;
 
-mod attend;
 mod boot;
 mod exec;
 mod init;
 
 /// The running program, even if its file was replaced meanwhile.
-pub(super) const PROGRAM: &str = "/proc/self/exe";
+pub const PROGRAM: &str = "/proc/self/exe";
 /// The argument of the helper that starts a new init in its namespaces.
 pub(super) const BOOT: &str = "__machine-boot";
 /// Argument of the helper that becomes a machine's init.
 const INIT: &str = "__machine-init";
 /// Argument of the helper that runs a command inside a machine.
 pub(super) const EXEC: &str = "__machine-exec";
-
-/// The argument of the helper that runs a host program on behalf of a machine.
-pub(super) const ATTEND: &str = "__machine-attend";
 
 /// The exit status when the helper itself fails, as with `env` and container runtimes.
 pub(super) const HELPER_FAILED: u8 = 125;
@@ -68,7 +64,6 @@ pub fn run_hidden_helper_if_asked() {
         Some(BOOT) => boot::boot(&PathBuf::from(plan)).map(|()| 0),
         Some(INIT) => init::become_init(&PathBuf::from(plan)).map(|never| match never {}),
         Some(EXEC) => exec::exec(&plan),
-        Some(ATTEND) => attend::attend(&plan).map(|()| 0),
         _ => return,
     };
     let code = result.unwrap_or_else(|error| {

@@ -1,7 +1,6 @@
 //! Runs commands inside a machine from the host.
 
-use std::ffi::OsString;
-use std::io::{self, IsTerminal, Read, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -10,20 +9,15 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::cgroup::CgroupError;
-use super::enter;
 use super::machine::Machine;
-use super::plan::{AttendantPlan, ExecPlan};
-use super::vm;
 
 /// The environment of every command inside a machine.
 pub(super) const BASE_ENVIRONMENT: &[(&str, &str)] =
     &[CONTAINER, ("HOME", "/root"), ("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")];
 
 /// The variable from which systemd and others learn that they run in a container.
-const CONTAINER: (&str, &str) = ("container", "kubewright-dev");
+pub const CONTAINER: (&str, &str) = ("container", "kubewright-dev");
 
-/// The extra time that an SSH connection gets beyond its command's timeout.
-const CONNECTION_GRACE: Duration = Duration::from_secs(20);
 /// The status of a command that SIGKILL has ended.
 const KILLED: i32 = 128 + 9;
 
@@ -94,21 +88,20 @@ pub enum Stream {
 /// A command to be run inside a machine.
 #[derive(Debug)]
 pub struct MachineCommand<'machine> {
-    machine: &'machine Machine,
-    command: Vec<String>,
-    environment: Vec<(String, String)>,
+    pub machine: &'machine Machine,
+    pub command: Vec<String>,
+    pub environment: Vec<(String, String)>,
     input: Vec<u8>,
-    timeout: Option<Duration>,
+    pub timeout: Option<Duration>,
 }
 
 impl<'machine> MachineCommand<'machine> {
     pub(super) fn new(machine: &'machine Machine, command: &[&str]) -> Self {
         let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-        let environment = BASE_ENVIRONMENT.iter().filter(|word| **word != CONTAINER || !machine.is_virtual());
         Self {
             machine,
             command: command.iter().map(|word| (*word).to_owned()).collect(),
-            environment: environment.map(own).collect(),
+            environment: BASE_ENVIRONMENT.iter().map(own).collect(),
             input: Vec::new(),
             timeout: None,
         }
@@ -153,8 +146,7 @@ impl<'machine> MachineCommand<'machine> {
     /// Runs the command to its end, and calls `each` with output as it arrives. The result also has all the output.
     pub fn stream(self, each: &mut dyn FnMut(Stream, &[u8])) -> Result<Output, ExecError> {
         let (machine, line, timeout) = (self.machine, self.line(), self.timeout);
-        // In a virtual machine the timeout is enforced inside, where the command's children can be found.
-        let grace = if machine.is_virtual() { CONNECTION_GRACE } else { Duration::ZERO };
+        let grace = machine.driver().timeout_grace();
         let begin = Instant::now();
         let deadline = timeout.map(|timeout| begin + timeout + grace);
         let too_late = |output: &Output| ExecError::TimedOut {
@@ -184,7 +176,7 @@ impl<'machine> MachineCommand<'machine> {
         }
         output.status = running.wait().map_err(failed)?;
         let was_ended = output.status == KILLED && timeout.is_some_and(|timeout| begin.elapsed() >= timeout);
-        if machine.is_virtual() && was_ended { Err(too_late(&output)) } else { Ok(output) }
+        if !grace.is_zero() && was_ended { Err(too_late(&output)) } else { Ok(output) }
     }
 
     /// Starts the command and returns while it runs. Its streams are piped.
@@ -208,49 +200,11 @@ impl<'machine> MachineCommand<'machine> {
     }
 
     fn helper(&self, streams: Streams) -> Result<Command, ExecError> {
-        if self.machine.is_virtual() {
-            return self.connection(streams);
-        }
-        let init = self.machine.init()?;
-        let init = init.ok_or_else(|| ExecError::NotRunning { machine: self.machine.to_string() })?;
-        let plan = ExecPlan {
-            init: init.as_raw_nonzero().get(),
-            group: self.machine.group(),
-            command: self.command.clone(),
-            environment: self.environment.clone(),
-        };
-        let plan = serde_json::to_string(&plan).map_err(|error| self.start_error(error.into()))?;
-        let mut helper = Command::new(enter::PROGRAM);
-        helper.args([OsString::from(enter::EXEC), plan.into()]);
-        Ok(helper)
+        self.machine.driver().helper(self, streams)
     }
 
-    /// The SSH command into a virtual machine. It runs in the machine's cgroups, so it ends with the machine.
-    fn connection(&self, streams: Streams) -> Result<Command, ExecError> {
-        if !self.machine.is_running()? {
-            return Err(ExecError::NotRunning { machine: self.machine.to_string() });
-        }
-        let on_terminal = matches!(streams, Streams::Terminal) && io::stdin().is_terminal();
-        let plan = AttendantPlan {
-            groups: self.machine.group_directories(),
-            network: None,
-            command: vm::ssh_arguments(
-                self.machine.identity(),
-                self.machine.directory(),
-                &self.command,
-                &self.environment,
-                self.timeout,
-                on_terminal,
-            ),
-            log: None,
-        };
-        let plan = serde_json::to_string(&plan).map_err(|error| self.start_error(error.into()))?;
-        let mut helper = Command::new(enter::PROGRAM);
-        helper.args([enter::ATTEND, &plan]);
-        Ok(helper)
-    }
-
-    fn start_error(&self, source: io::Error) -> ExecError {
+    /// The error for a helper that cannot be started.
+    pub fn start_error(&self, source: io::Error) -> ExecError {
         ExecError::Start { machine: self.machine.to_string(), command: self.line(), source }
     }
 
@@ -261,7 +215,7 @@ impl<'machine> MachineCommand<'machine> {
 
 /// How a command's standard streams are connected.
 #[derive(Clone, Copy, Debug)]
-enum Streams {
+pub enum Streams {
     Pipes,
     /// Inherited from the caller.
     Terminal,

@@ -27,12 +27,6 @@ impl Identity {
         self.slot.machine_addresses(self.index)
     }
 
-    /// The hardware address of a virtual machine.
-    pub fn mac(&self) -> String {
-        // The prefix is QEMU's, and the byte after it that of all machines' IPv4 addresses.
-        format!("52:54:00:{:02x}:{:02x}:{:02x}", super::slot::V4_BLOCK, self.slot.0, self.index.number())
-    }
-
     /// The ranges of the addresses of Pods on this machine.
     pub fn pod_ranges(&self) -> Ranges {
         self.index.pod_ranges()

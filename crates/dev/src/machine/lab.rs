@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::cgroup::{CgroupError, Hierarchies};
+use super::driver::{DriverOf, Namespaces};
 use super::enter;
 use super::identity::Identity;
 use super::machine::Machine;
@@ -76,6 +77,7 @@ pub enum LabError {
 pub struct Lab {
     dirs: LabDirs,
     pub(super) hierarchies: Arc<Hierarchies>,
+    driver_of: DriverOf,
 }
 
 impl Lab {
@@ -95,7 +97,18 @@ impl Lab {
         };
         let dirs = LabDirs { cache: make(&dirs.cache)?, state: make(&dirs.state)? };
         check_state_directory(&dirs.state)?;
-        Ok(Lab { dirs, hierarchies: Arc::new(Hierarchies::observe()?) })
+        Ok(Lab { dirs, hierarchies: Arc::new(Hierarchies::observe()?), driver_of: |_| &Namespaces })
+    }
+
+    /// The same lab, for a program that knows further kinds of machines.
+    #[must_use]
+    pub fn with_drivers(self, driver_of: DriverOf) -> Lab {
+        Lab { driver_of, ..self }
+    }
+
+    /// The cgroup hierarchies of this host.
+    pub fn hierarchies(&self) -> &Hierarchies {
+        &self.hierarchies
     }
 
     pub fn dirs(&self) -> &LabDirs {
@@ -149,7 +162,7 @@ impl Lab {
 
     pub(super) fn machine_at(&self, identity: Identity) -> Machine {
         let directory = machine_directory(&self.cluster_directory(&identity.cluster), &identity.name);
-        Machine::new(identity, directory, Arc::clone(&self.hierarchies))
+        Machine::new(identity, directory, Arc::clone(&self.hierarchies), self.driver_of)
     }
 
     /// The directory for a cluster's files. It is removed with the cluster.
@@ -168,7 +181,7 @@ impl Lab {
 }
 
 /// The path of a cluster's record.
-pub(super) fn record_path(cluster: &Path) -> PathBuf {
+pub fn record_path(cluster: &Path) -> PathBuf {
     cluster.join("record")
 }
 
@@ -198,7 +211,8 @@ mod tests {
     fn a_cluster_of_version_1_is_found_with_its_machines() {
         let state = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/stored/v1/dev");
         let hierarchies = Arc::new(Hierarchies::parse("", ""));
-        let lab = Lab { dirs: LabDirs { cache: PathBuf::new(), state }, hierarchies };
+        let lab =
+            Lab { dirs: LabDirs { cache: PathBuf::new(), state }, hierarchies, driver_of: |_| &Namespaces };
         let name: ClusterName = "released".parse().unwrap();
         assert_eq!(lab.clusters().unwrap(), std::slice::from_ref(&name));
         let recorded = lab.recorded(&name).unwrap();

@@ -92,7 +92,7 @@ fn plan_machine(slot: Slot, index: MachineIndex) -> Wiring {
 }
 
 /// The routes by which the switch reaches the Pods on a machine.
-fn plan_pod_routes(slot: Slot, index: MachineIndex) -> [String; 2] {
+pub fn plan_pod_routes(slot: Slot, index: MachineIndex) -> [String; 2] {
     let (own, pods) = (slot.machine_addresses(index), index.pod_ranges());
     [
         format!("route replace {} via {} dev switch", pods.v4, own.v4),
@@ -100,7 +100,7 @@ fn plan_pod_routes(slot: Slot, index: MachineIndex) -> [String; 2] {
     ]
 }
 
-/// The name of the switch's end of the link to a machine. For a virtual machine it is a tap device that QEMU opens.
+/// The name of the switch's end of the link to a machine.
 pub fn port(index: MachineIndex) -> String {
     format!("m{}", index.number())
 }
@@ -142,23 +142,6 @@ pub fn wire_machine(
     add_namespace(lock, &name)?;
     batch(lock, Some(&switch), &plan.switch, scratch)?;
     batch(lock, Some(&name), &plan.machine, scratch)
-}
-
-/// Recreates the link between a virtual machine and the switch.
-pub fn wire_virtual_machine(
-    lock: &File,
-    slot: Slot,
-    index: MachineIndex,
-    scratch: &Path,
-) -> Result<(), NetworkError> {
-    unplug(lock, slot, index)?;
-    batch(lock, Some(&slot.switch()), &plan_virtual_machine(slot, index), scratch)
-}
-
-fn plan_virtual_machine(slot: Slot, index: MachineIndex) -> Vec<String> {
-    let port = port(index);
-    let link = [format!("tuntap add {port} mode tap"), format!("link set {port} master switch up")];
-    link.into_iter().chain(plan_pod_routes(slot, index)).collect()
 }
 
 /// Removes the switch's end of the link to a machine, if it is there.
@@ -212,7 +195,7 @@ fn remove_namespace(lock: &File, name: &str) -> Result<(), NetworkError> {
 }
 
 /// Hands a list of commands to one `ip`, in the host's or another network namespace.
-fn batch(
+pub fn batch(
     lock: &File,
     namespace: Option<&str>,
     commands: &[String],

@@ -71,19 +71,6 @@ impl ExecPlan {
     }
 }
 
-/// A host program that runs on behalf of a machine, and ends with it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AttendantPlan {
-    /// The machine's cgroups, one directory per hierarchy.
-    pub groups: Vec<PathBuf>,
-    /// The network namespace to run in, if not the host's.
-    pub network: Option<String>,
-    /// Program and arguments.
-    pub command: Vec<String>,
-    /// The file that receives the program's output. A program with a log runs in the background.
-    pub log: Option<PathBuf>,
-}
-
 /// The mounts by which a machine sees the host's hierarchies, each from its own group down.
 pub fn plan_cgroup_mounts(hierarchies: &Hierarchies) -> Vec<CgroupMount> {
     let mount = |directory: Option<String>, file_system: &str, options: String, links: Vec<String>| {

@@ -46,7 +46,7 @@ pub struct Ranges {
 }
 
 /// The second byte of every machine's IPv4 address, the first being 10.
-pub(super) const V4_BLOCK: u8 = 213;
+const V4_BLOCK: u8 = 213;
 /// The first groups of every machine's IPv6 address: a unique local /48 (RFC 4193).
 const V6_BLOCK: [u16; 3] = [0xfd4b, 0x7770, 0x0213];
 /// Host part of the address of the switch, which is the machines' default gateway.

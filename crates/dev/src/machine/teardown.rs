@@ -14,7 +14,6 @@ use super::lock::{self, LockError};
 use super::name::ClusterName;
 use super::network::{self, NetworkError};
 use super::reservation::{ReservationError, TABLE, Table};
-use super::vm;
 
 /// A cluster that can't be removed.
 #[derive(Debug, thiserror::Error)]
@@ -68,7 +67,6 @@ impl Lab {
             for name in network::list(*slot)? {
                 network::remove(&lock, &name)?;
             }
-            vm::remove_runtime(*slot)?;
         }
         // Remove the large directories first, then the reservation, and last the directory that shows that
         // the cluster exists.

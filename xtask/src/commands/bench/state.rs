@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use dev::cluster::Cluster;
 use dev::machine::Machine;
+use lab::cluster::TestCluster as _;
 
 use super::pairs::Arm;
 use crate::commands::expect;

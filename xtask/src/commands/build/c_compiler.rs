@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use dev::components::default_cache_dir;
+use lab::components::default_cache_dir;
 
 use super::sources;
 use super::target::{Target, WINDOWS};

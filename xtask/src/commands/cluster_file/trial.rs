@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use dev::cluster::{CONFLIST, IpFamilies, add_virtual, render_conflist};
-use dev::machine::vm::Hardware;
+use dev::cluster::{CONFLIST, IpFamilies, render_conflist};
 use dev::machine::{Claim, ClusterName, Lab, Machine};
+use lab::vm::{Hardware, add_virtual};
 
 use crate::commands::packages::answer;
 use crate::commands::test::expect;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm};
 use dev::components::{Image, ensure_conformance};
 use dev::machine::Machine;
+use lab::cluster::TestCluster as _;
 use serde::Deserialize;
 
 use super::test::expect;

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use dev::components::{default_cache_dir, ensure_flannel};
+use dev::components::ensure_flannel;
+use lab::components::default_cache_dir;
 use serde::Deserialize;
 
 use super::cases::{self, CONTROL_PLANE};

@@ -7,6 +7,7 @@ use dev::cluster::kubeadm_config::{Init, PATH, render_init};
 use dev::cluster::{Cluster, ClusterError, ClusterSpec, JoinTicket, Kubeadm};
 use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine, MachineCommand, Oddities, Stage};
+use lab::cluster::TestCluster as _;
 
 use crate::error::Error;
 use crate::fixture::Removal;

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use dev::machine::Output;
+use lab::cluster::TestCluster as _;
+use lab::machine::TestMachine as _;
 use serde::{Deserialize, Serialize};
 
 use super::arena::{Arena, Operation, Round, Sequel};

@@ -11,6 +11,7 @@ use dev::cluster::kubeadm_config::PATH;
 use dev::cluster::{Cluster, ClusterSpec, KUBEWRIGHT, Kubeadm};
 use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine};
+use lab::cluster::TestCluster as _;
 
 use crate::commands::BenchError;
 use crate::commands::bench::statistics::Summary;

@@ -14,7 +14,8 @@ use std::process::{Command, ExitCode, Stdio};
 pub use changes::Changes;
 pub use commit::Commit;
 
-use dev::components::{pack_tree, tree_archive_name};
+use dev::components::tree_archive_name;
+use lab::components::pack_tree;
 use rustix::fs::Mode;
 
 use super::build::{self, TARGETS, Target, WINDOWS};

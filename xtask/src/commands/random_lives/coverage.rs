@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dev::random::Random;
+use lab::random::Random;
 
 use super::model::Model;
 use super::rules::{Operation, Rules, split};

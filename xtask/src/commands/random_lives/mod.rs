@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use dev::machine::default_state_dir;
-use dev::random::Random;
+use lab::random::Random;
 
 use self::coverage::Coverage;
 use self::life::Life;

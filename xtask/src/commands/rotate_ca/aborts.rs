@@ -2,6 +2,8 @@
 
 use std::time::Instant;
 
+use lab::cluster::TestCluster as _;
+
 use super::clients::Identity;
 use super::rotation::seconds;
 use super::stage::{COMMAND_TIMEOUT, Stage, rotate};

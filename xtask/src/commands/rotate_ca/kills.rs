@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use dev::machine::Machine;
+use lab::cluster::TestCluster as _;
 
 use super::clients::Identity;
 use super::stage::{COMMAND_TIMEOUT, Stage, attempt, rotate, script, succeeded};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use dev::cluster::KUBEWRIGHT;
-use dev::cluster::scenario::check_network;
+use lab::cluster::{TestCluster as _, check_network};
 use serde_json::{Value, json};
 
 use super::clients::{Client, Connections, Identity};

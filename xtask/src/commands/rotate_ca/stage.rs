@@ -9,6 +9,7 @@ use std::time::Duration;
 use dev::cluster::kubeadm_config::{PATH, api_endpoint};
 use dev::cluster::{Cluster, Endpoint, JoinTicket, KUBEWRIGHT, Role};
 use dev::machine::{Machine, Output};
+use lab::cluster::TestCluster as _;
 use serde_json::Value;
 
 use crate::commands::test::expect;

@@ -118,9 +118,9 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 fn build_components_meanwhile(mut progress: &Progress) {
     // On Linux, this concerns only this thread and what it starts.
     let _ = rustix::process::nice(LOWEST_PRIORITY);
-    let cache = components::default_cache_dir();
+    let cache = lab::components::default_cache_dir();
     if components::ensure(&cache, DEFAULT_VERSION, &mut progress).is_ok() {
-        let _ = components::ensure_oldest_upgrade(&cache, &mut progress);
+        let _ = lab::components::ensure_oldest_upgrade(&cache, &mut progress);
     }
 }
 
@@ -145,7 +145,7 @@ fn compare(
     differential::run(newest, &mut report)?;
     if let Some(version) = components::releases().find(|version| version != DEFAULT_VERSION) {
         tell(&format!("a part of them against {version}"));
-        let reference = components::ensure_reference(&lab.dirs().cache, &version, &mut progress)?;
+        let reference = lab::components::ensure_reference(&lab.dirs().cache, &version, &mut progress)?;
         let older = Comparison {
             version: &version,
             reference: &reference,

@@ -4,10 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use dev::cluster::scenario::check_network;
 use dev::cluster::{ClusterSpec, ControlPlaneJoins, Kubeadm};
 use dev::components::{self, ComponentSet};
 use dev::machine::Lab;
+use lab::cluster::{TestCluster as _, check_network};
 
 use super::differential::Comparison;
 use super::end_to_end::{EndToEnd, STEP_TIMEOUT};
@@ -30,7 +30,7 @@ const KUBELET: &str = "/usr/bin/kubelet";
 
 /// Runs all comparisons and the scenarios in `SCENARIOS` for each release.
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let all = components::candidate().into_iter().chain(components::releases());
+    let all = lab::components::candidate().into_iter().chain(components::releases());
     let versions = arguments
         .parts_where(all, |version, word| version == word || version.starts_with(&format!("{word}.")))?;
     let progress = Progress::begin();

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm};
 use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine, Output};
+use lab::cluster::TestCluster as _;
+use lab::machine::TestMachine as _;
 
 use super::watch::Watch;
 use crate::commands::test::expect;

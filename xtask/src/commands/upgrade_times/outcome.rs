@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use dev::cluster::Cluster;
+use lab::machine::TestMachine as _;
 
 use crate::commands::bench::state::describe_differences;
 use crate::commands::killed_commands::{files, objects};

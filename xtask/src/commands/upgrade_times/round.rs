@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm, Role};
 use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine};
+use lab::cluster::TestCluster as _;
 
 use super::outcome::Outcome;
 use crate::commands::bench::floor;

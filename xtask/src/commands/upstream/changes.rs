@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use dev::components::{Module, Project};
+use dev::components::Module;
+use lab::components::Project;
 use serde::{Deserialize, Serialize};
 
 use super::minor_of;

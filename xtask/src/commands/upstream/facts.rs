@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 use std::process::Command;
 
-use dev::components::{CompiledModule, Module};
+use dev::components::Module;
+use lab::components::CompiledModule;
 use upstream::Facts;
 
 use super::{minor_of, proof};
@@ -72,7 +73,7 @@ fn end_of_life(version: &str, source: &Module) -> Result<Option<String>, Error> 
         _ if version == first => months_later(&source.published, MONTHS_OF_SUPPORT),
         Some(month) if !month.is_empty() => Some(month.to_owned()),
         _ => {
-            months_later(&dev::components::Project::Kubernetes.download(&first)?.published, MONTHS_OF_SUPPORT)
+            months_later(&lab::components::Project::Kubernetes.download(&first)?.published, MONTHS_OF_SUPPORT)
         }
     })
 }

@@ -11,7 +11,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use dev::components::{Project, default_cache_dir};
+use lab::components::{Project, default_cache_dir};
 pub use newer::report as report_newer;
 
 use crate::arguments::{Arguments, Flag};

@@ -4,8 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use dev::cluster::without_boot_loader;
-use dev::components::{self, ComponentSet, VIRTUAL_ARM64};
+use dev::components::ComponentSet;
+use lab::components::VIRTUAL_ARM64;
+use lab::vm::without_boot_loader;
 
 use super::stage::Stage;
 use super::worker::{self, WORKER};
@@ -19,8 +20,8 @@ const PROCESSOR: &str = "arm64";
 
 pub fn joins(stage: &Stage<'_>) -> Result<(), Error> {
     let (cache, mut progress) = (&stage.lab.dirs().cache, stage.progress);
-    let set = components::ensure_arm64(cache, DEFAULT_VERSION, &mut progress)?;
-    let disk = components::ensure_disk(cache, VIRTUAL_ARM64, &[], &mut progress)?;
+    let set = lab::components::ensure_arm64(cache, DEFAULT_VERSION, &mut progress)?;
+    let disk = lab::components::ensure_disk(cache, VIRTUAL_ARM64, &[], &mut progress)?;
     let target = Target::find(PROCESSOR).ok_or(Error::NoLibrary { triple: PROCESSOR })?;
     // `cluster apply` looks for the programs of other processors beside its own.
     let place = stage.luggage.scratch(stage.name)?;

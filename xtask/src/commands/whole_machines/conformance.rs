@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use dev::machine::Machine;
-use dev::machine::vm::Pace;
+use lab::vm::Pace;
 
 use super::luggage::Item;
 use super::stage::Stage;

@@ -1,7 +1,7 @@
 //! A worker with a firewall, AppArmor and a swap partition joins a cluster with Flannel, and reboots with another firewall
 //! and SELinux.
 
-use dev::machine::vm::Pace;
+use lab::vm::Pace;
 
 use super::firewall::{self, FIREWALLD, UFW};
 use super::life::{self, CHECK, works};

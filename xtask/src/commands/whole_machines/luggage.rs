@@ -6,8 +6,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use dev::components::{self, ComponentSet, Debian, pack_tree, tree_archive_name};
-use dev::machine::{Lab, vm};
+use dev::components::{self, ComponentSet, Debian, tree_archive_name};
+use dev::machine::Lab;
+use lab::components::pack_tree;
+use lab::vm;
 
 use super::{DEFAULT_VERSION, EARLIER_VERSION};
 use crate::commands::distributions::make_packages;

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use dev::cluster::ClusterError;
-use dev::machine::vm::Hardware;
 use dev::machine::{Claim, Machine};
+use lab::machine::TestMachine as _;
+use lab::vm::{Hardware, change_hardware};
 
 use super::DEFAULT_VERSION;
 use super::stage::Stage;
@@ -38,13 +39,13 @@ const SETTLED: &str = "while systemctl cat kubewright-upgrade >/dev/null 2>&1; d
 
 /// Shuts a machine down, and boots it with a clock in the past.
 pub fn reboot_in_the_past(stage: &Stage<'_>, claim: &Claim<'_>, machine: &Machine) -> Result<(), Error> {
-    let hardware =
-        machine.hardware().map_err(|source| Error::File { path: machine.name().into(), source })?;
+    let hardware = Hardware::load(machine.directory())
+        .map_err(|source| Error::File { path: machine.name().into(), source })?;
     machine.stop()?;
     let wrong = Hardware { clock: Some(LONG_AGO.to_owned()), ..hardware.clone() };
-    claim.change_hardware(machine, &wrong).map_err(ClusterError::from)?;
+    change_hardware(machine, &wrong).map_err(ClusterError::from)?;
     stage.switch_on(claim, machine)?;
-    claim.change_hardware(machine, &hardware).map_err(ClusterError::from)?;
+    change_hardware(machine, &hardware).map_err(ClusterError::from)?;
     Ok(())
 }
 

@@ -27,7 +27,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use dev::causes::in_a_line;
-use dev::components::VIRTUAL as DISTRIBUTIONS;
+use lab::components::VIRTUAL as DISTRIBUTIONS;
 
 use super::{BUILD, DEFAULT_VERSION, build, machines_check, open_lab};
 use crate::arguments::{Arguments, Flag};

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use dev::machine::vm::Pace;
+use lab::vm::Pace;
 
 use super::luggage::Item;
 use super::stage::Stage;

@@ -6,10 +6,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use dev::causes::in_a_line;
-use dev::cluster::{ClusterError, boot_virtual, complete_node, ensure_saved, ensure_saved_node};
+use dev::cluster::ClusterError;
 use dev::components::Debian;
-use dev::machine::vm::{Hardware, Pace};
 use dev::machine::{Claim, ClusterName, Lab, Machine};
+use lab::machine::TestMachine as _;
+use lab::vm::{Hardware, Pace, boot_virtual, complete_node, ensure_saved, ensure_saved_node};
 
 use super::DEFAULT_VERSION;
 use super::luggage::{Item, Luggage};

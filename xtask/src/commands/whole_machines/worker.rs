@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use dev::machine::vm::Hardware;
+use lab::vm::Hardware;
 use serde_json::json;
 
 use super::DEFAULT_VERSION;

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use lab::cluster::TestCluster as _;
 use serde_json::{Value, json};
 
 use super::stage::{ADMINISTRATOR, KUBEADM, KUBEWRIGHT, NODE, RESTART_NEEDED, Stage, UNDO, UNPREPARE};

@@ -16,9 +16,11 @@ mod wine;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm, add_plain, boot_plain};
-use dev::components::{Package, WindowsBuild, ensure_for_windows, ensure_packages};
+use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm, add_plain};
+use dev::components::{Package, ensure_packages};
 use dev::machine::ClusterName;
+use lab::cluster::{TestCluster as _, boot_plain};
+use lab::components::{WindowsBuild, ensure_for_windows};
 
 use super::{BUILD, Ground, build, open_lab};
 use crate::arguments::{Arguments, Flag};

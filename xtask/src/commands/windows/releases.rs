@@ -6,6 +6,7 @@ use std::time::Duration;
 use dev::cluster::{Cluster, ClusterSpec, KUBEWRIGHT, Kubeadm};
 use dev::components::{self, ComponentSet};
 use dev::machine::Lab;
+use lab::cluster::TestCluster as _;
 use serde_json::Value;
 
 use crate::commands::test::{expect, idle_flannel};

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use dev::machine::{Machine, Output};
+use lab::machine::TestMachine as _;
 
 use crate::commands::packages::answer;
 use crate::commands::test::expect;

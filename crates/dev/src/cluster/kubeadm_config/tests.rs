@@ -103,16 +103,6 @@ fn each_kind_of_discovery_has_its_fields() {
     );
 }
 
-#[test]
-fn fields_are_added_to_the_document_of_a_kind() {
-    let config = init(IpFamilies::Ipv4, &ORDINARY);
-    let added = add_fields(&config, "ClusterConfiguration", "encryptionAlgorithm: ECDSA-P384\n");
-    assert!(
-        added.contains("kind: ClusterConfiguration\nencryptionAlgorithm: ECDSA-P384\nkubernetesVersion:")
-    );
-    assert_eq!(added.lines().count(), config.lines().count() + 1);
-}
-
 fn token(pin: Option<&str>) -> Discovery<'_> {
     Discovery::Token {
         endpoint: api_endpoint(&machine("cp1", 1), IpFamilies::Ipv4),

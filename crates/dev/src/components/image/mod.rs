@@ -16,12 +16,13 @@ use std::path::{Path, PathBuf};
 use super::ComponentsError;
 use super::cache::{Cache, Entry, Key};
 use super::files;
-use super::programs::{FlannelPrograms, FlannelRelease, Programs};
+use super::programs::{FlannelPrograms, Programs};
 use super::release::Release;
 use layer::{PROGRAM, Tree};
 use layout::{Packed, Process};
-use recipe::{FLANNEL, FORMER_FLANNEL, Origin, RECIPES, Recipe};
+use recipe::{FLANNEL, Origin, RECIPES, Recipe};
 pub use reference::OtherImages;
+pub use tools::Tools;
 
 /// An image of a Kubernetes release.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,11 +49,11 @@ pub(super) fn ensure(
     rootfs: &Path,
 ) -> Result<Vec<Image>, ComponentsError> {
     let reference = |recipe: &Recipe| release.expand(recipe.reference);
-    let with_loader = |recipe: &Recipe| {
-        let needs_it = programs.need_loader && *(recipe.directory)(programs) == programs.kubernetes;
-        Recipe { tools: recipe.tools.or(needs_it.then_some(&recipe::LOADER)), ..*recipe }
+    let with_tools = |recipe: &Recipe| {
+        let is_of_kubernetes = *(recipe.directory)(programs) == programs.kubernetes;
+        Recipe { tools: recipe.tools.or(programs.kubernetes_tools.filter(|_| is_of_kubernetes)), ..*recipe }
     };
-    let recipes: Vec<Recipe> = RECIPES.iter().map(with_loader).collect();
+    let recipes: Vec<Recipe> = RECIPES.iter().map(with_tools).collect();
     let is_there = |recipe| cache.has(&entry(cache, recipe, &reference(recipe), programs, rootfs));
     if !recipes.iter().all(is_there) {
         compare_with_reference(cache, release, programs)?;
@@ -71,18 +72,13 @@ pub(super) fn of_kubeadm(release: &Release) -> Vec<String> {
 pub(super) fn ensure_flannel(
     cache: &Cache,
     architecture: &str,
-    flannel: FlannelRelease,
     programs: &FlannelPrograms,
     rootfs: &Path,
 ) -> Result<Vec<Image>, ComponentsError> {
-    let make = |(recipe, former): (&Recipe<FlannelPrograms>, &str)| {
-        let reference = match flannel {
-            FlannelRelease::Current => recipe.reference,
-            FlannelRelease::Former => former,
-        };
-        ensure_image(cache, recipe, reference.to_owned(), architecture, programs, rootfs)
+    let make = |recipe: &Recipe<FlannelPrograms>| {
+        ensure_image(cache, recipe, recipe.reference.to_owned(), architecture, programs, rootfs)
     };
-    FLANNEL.iter().zip(FORMER_FLANNEL).map(make).collect()
+    FLANNEL.iter().map(make).collect()
 }
 
 /// Returns an image, and builds it if it is not cached.

@@ -45,10 +45,6 @@ const PROXY_TOOLS: Tools = Tools {
     extensions: &["xtables"],
 };
 
-/// What a position-independent program needs, even if it loads no library.
-pub(super) const LOADER: Tools =
-    Tools { programs: &["usr/lib64/ld-linux-x86-64.so.2"], links: &[], extensions: &[] };
-
 /// Tests run these in Pods, to see what Pods see.
 const TEST_TOOLS: Tools = Tools {
     programs: &["usr/bin/dash", "usr/bin/cat", "usr/bin/curl", "usr/bin/sleep"],
@@ -127,10 +123,6 @@ pub(super) const FLANNEL: &[Recipe<FlannelPrograms>] = &[
         tools: Some(&COPY),
     },
 ];
-
-/// The names of Flannel's images in the release that clusters of Kubewright 0.3.0 run, in the order of [`FLANNEL`].
-pub(super) const FORMER_FLANNEL: [&str; FLANNEL.len()] =
-    ["ghcr.io/flannel-io/flannel:v0.28.11", "ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1"];
 
 /// Flannel changes packet filter rules, and copies its configuration to the node with a program that works like `cp`.
 const FLANNEL_TOOLS: Tools = Tools {

@@ -14,7 +14,7 @@ use super::layer::{PROGRAM, Tree};
 
 /// Programs that an image needs besides its own.
 #[derive(Debug)]
-pub(super) struct Tools {
+pub struct Tools {
     pub programs: &'static [&'static str],
     /// Symbolic links, each as its path and its target.
     pub links: &'static [(&'static str, &'static str)],

@@ -5,17 +5,8 @@
 pub struct ContainerdSettings {
     /// The image whose process holds the namespaces of a Pod open.
     pub sandbox_image: String,
-    pub cgroup_driver: CgroupDriver,
     /// Whether containers may be protected from the out-of-memory killer.
     pub oom_scores: OomScores,
-}
-
-/// The manager of the containers' cgroups.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CgroupDriver {
-    /// systemd, as kubeadm sets up the kubelet.
-    Systemd,
-    Cgroupfs,
 }
 
 /// Whether containerd may give containers a lower out-of-memory score than it has itself.
@@ -46,7 +37,8 @@ pub fn render_containerd_config(
 ) -> Result<String, ContainerdConfigError> {
     let edits = [
         ("sandbox", format!("'{}'", settings.sandbox_image)),
-        ("SystemdCgroup", (settings.cgroup_driver == CgroupDriver::Systemd).to_string()),
+        // kubeadm sets up the kubelet with this cgroup driver.
+        ("SystemdCgroup", true.to_string()),
         ("restrict_oom_score_adj", (settings.oom_scores == OomScores::Restricted).to_string()),
     ];
     edits.iter().try_fold(default.to_owned(), |text, (setting, value)| set(&text, setting, value))
@@ -77,8 +69,8 @@ mod tests {
                              sandboxer = 'podsandbox'\n    \
                                SystemdCgroup = false\n";
 
-    fn settings(cgroup_driver: CgroupDriver, oom_scores: OomScores) -> ContainerdSettings {
-        ContainerdSettings { sandbox_image: "registry.k8s.io/pause:3.10.2".into(), cgroup_driver, oom_scores }
+    fn settings(oom_scores: OomScores) -> ContainerdSettings {
+        ContainerdSettings { sandbox_image: "registry.k8s.io/pause:3.10.2".into(), oom_scores }
     }
 
     fn check(settings: &ContainerdSettings, expected: &[&str]) {
@@ -92,16 +84,16 @@ mod tests {
     #[test]
     fn settings_take_the_place_of_the_defaults_and_leave_the_rest() {
         let image = "  sandbox = 'registry.k8s.io/pause:3.10.2'";
-        check(&settings(CgroupDriver::Cgroupfs, OomScores::AsRequested), &[image]);
+        check(&settings(OomScores::AsRequested), &[image, "    SystemdCgroup = true"]);
         check(
-            &settings(CgroupDriver::Systemd, OomScores::Restricted),
+            &settings(OomScores::Restricted),
             &[image, "  restrict_oom_score_adj = true", "    SystemdCgroup = true"],
         );
     }
 
     #[test]
     fn a_default_without_the_setting_or_with_two_is_refused() {
-        let settings = settings(CgroupDriver::Systemd, OomScores::Restricted);
+        let settings = settings(OomScores::Restricted);
         let check = |default: &str, setting, found| {
             let error = render_containerd_config(default, &settings).expect_err("a refusal");
             assert_eq!((error.setting, error.found), (setting, found));

@@ -16,9 +16,7 @@ use super::cache::{Cache, Entry, Key};
 use super::files::{self, FileError};
 use super::programs::Programs;
 use super::release::Release;
-pub use containerd_config::{
-    CgroupDriver, ContainerdConfigError, ContainerdSettings, OomScores, render_containerd_config,
-};
+pub use containerd_config::{ContainerdConfigError, ContainerdSettings, OomScores, render_containerd_config};
 
 /// Increase this when the same inputs should produce a different tree.
 const REVISION: &str = "2";

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use bundle::{BundleError, CONFORMANCE, Content, ROOT, Source, files_below};
 use conformance::programs;
-use dev::components::{self, ComponentSet, ConformanceTests, FlannelRelease};
+use dev::components::program::FLANNEL;
+use dev::components::{self, ComponentSet, ConformanceTests};
 use kubeadm::network;
 
 use super::additions::Additions;
@@ -80,14 +81,13 @@ pub(super) fn require_compilable(command: &Command<'_>) -> Result<bool, Failure>
     Err(usage(format!(
         "a compiled bundle can have {}, in version {}; all other images must be downloaded",
         COMPILED.join(" or "),
-        FlannelRelease::Current.version()
+        FLANNEL.version
     )))
 }
 
 fn is_compilable(network: &str) -> bool {
     let network::Source::Known(choice, version) = network::Source::parse(network) else { return false };
-    COMPILED.contains(&choice.name)
-        && version.is_none_or(|version| version == FlannelRelease::Current.version())
+    COMPILED.contains(&choice.name) && version.is_none_or(|version| version == FLANNEL.version)
 }
 
 /// Returns the images of Flannel, compiled from published source.
@@ -107,10 +107,7 @@ mod tests {
 
     #[test]
     fn only_the_default_version_of_flannel_can_be_compiled() {
-        assert!(
-            is_compilable("flannel-host-gw")
-                && is_compilable(&format!("flannel@{}", FlannelRelease::Current.version()))
-        );
+        assert!(is_compilable("flannel-host-gw") && is_compilable(&format!("flannel@{}", FLANNEL.version)));
         assert_eq!(["", "calico", "flannel@v0.27.0"].map(is_compilable), [false; 3]);
     }
 

@@ -1,6 +1,7 @@
 //! Tests that a machine can be used again after `reset`, also if `reset` needs a second attempt.
 
 use dev::cluster::CONFLIST;
+use lab::cluster::TestCluster as _;
 
 use super::ordinary::CONTROL_PLANE;
 use super::stage::{STEP_TIMEOUT, Stage, expect};

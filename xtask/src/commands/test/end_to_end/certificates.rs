@@ -1,6 +1,7 @@
 //! Tests that each certificate of a cluster is accepted where it should be, and nowhere else.
 
 use dev::machine::Machine;
+use lab::cluster::TestCluster as _;
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;

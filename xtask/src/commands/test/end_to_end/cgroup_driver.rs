@@ -1,6 +1,7 @@
 //! Tests switching the cgroup driver of running nodes.
 
 use dev::machine::Machine;
+use lab::cluster::TestCluster as _;
 use serde_json::json;
 
 use super::stage::{Stage, expect};

@@ -5,6 +5,7 @@ use std::thread;
 use dev::cluster::kubeadm_config::PATH;
 use dev::cluster::{ControlPlaneJoins, Role};
 use dev::machine::Machine;
+use lab::cluster::TestCluster as _;
 
 use super::phase_tree::leaf_phases;
 use super::stage::{STEP_TIMEOUT, Stage, expect};

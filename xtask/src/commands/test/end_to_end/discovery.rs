@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use dev::cluster::kubeadm_config::{Discovery, PATH};
 use dev::machine::Machine;
+use lab::cluster::TestCluster as _;
 
 use super::ordinary::WORKER;
 use super::stage::{STEP_TIMEOUT, Stage, expect};

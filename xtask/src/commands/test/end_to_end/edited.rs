@@ -1,6 +1,7 @@
 //! Tests `init` with manifests that were edited by hand beforehand.
 
-use dev::cluster::kubeadm_config::{PATH, add_fields};
+use dev::cluster::kubeadm_config::PATH;
+use lab::cluster::add_fields;
 
 use super::stage::{Stage, expect};
 use crate::error::Error;

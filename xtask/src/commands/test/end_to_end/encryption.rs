@@ -1,6 +1,7 @@
 //! Tests a key algorithm other than the default.
 
-use dev::cluster::kubeadm_config::{PATH, add_fields};
+use dev::cluster::kubeadm_config::PATH;
+use lab::cluster::add_fields;
 
 use super::patches;
 use super::stage::{Stage, expect};

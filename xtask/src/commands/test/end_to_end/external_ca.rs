@@ -1,7 +1,8 @@
 //! Tests a control plane with external CAs. A directory that only the signer can see simulates the owner of the CA keys.
 
-use dev::cluster::kubeadm_config::{PATH, add_fields};
+use dev::cluster::kubeadm_config::PATH;
 use dev::machine::Machine;
+use lab::cluster::{TestCluster as _, add_fields};
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;

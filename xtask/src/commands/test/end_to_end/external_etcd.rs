@@ -1,7 +1,7 @@
 //! Tests a control plane with external etcd.
 
-use dev::cluster::kubeadm_config::add_fields;
 use dev::machine::Machine;
+use lab::cluster::add_fields;
 
 use super::stage::{Stage, expect};
 use crate::error::Error;

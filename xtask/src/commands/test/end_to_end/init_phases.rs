@@ -1,6 +1,7 @@
 //! Runs `init` phase by phase.
 
 use dev::cluster::kubeadm_config::PATH;
+use lab::cluster::TestCluster as _;
 
 use super::ordinary::CONTROL_PLANE;
 use super::phase_tree::leaf_phases;

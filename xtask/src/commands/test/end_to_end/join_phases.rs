@@ -1,6 +1,7 @@
 //! Runs `join` of a worker phase by phase.
 
 use dev::cluster::kubeadm_config::PATH;
+use lab::cluster::TestCluster as _;
 
 use super::ordinary::WORKER;
 use super::phase_tree::leaf_phases;

@@ -1,6 +1,7 @@
 //! Tests nodes whose administrators have set kubelet flags outside kubeadm.
 
 use dev::cluster::kubeadm_config::PATH;
+use lab::cluster::TestCluster as _;
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;

@@ -1,7 +1,7 @@
 //! Tests clusters with default settings.
 
 use dev::cluster::ControlPlaneJoins;
-use dev::cluster::scenario::check_network;
+use lab::cluster::{TestCluster as _, check_network};
 
 use super::stage::Stage;
 use crate::error::Error;

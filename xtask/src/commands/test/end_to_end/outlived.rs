@@ -1,7 +1,8 @@
 //! Tests the expiry of tokens and kubelet certificates.
 
 use dev::cluster::JoinTicket;
-use dev::cluster::kubeadm_config::{PATH, add_fields};
+use dev::cluster::kubeadm_config::PATH;
+use lab::cluster::{TestCluster as _, add_fields};
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;

@@ -1,7 +1,7 @@
 //! Tests `--patches`.
 
-use dev::cluster::kubeadm_config::add_fields;
 use dev::machine::Machine;
+use lab::cluster::add_fields;
 use serde_json::Value;
 
 use super::stage::{Stage, expect};

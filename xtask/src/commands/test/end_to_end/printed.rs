@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use lab::cluster::TestCluster as _;
+
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 

@@ -1,6 +1,7 @@
 //! Shuts the machines down and starts them again.
 
 use dev::cluster::ClusterError;
+use lab::machine::TestMachine as _;
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;

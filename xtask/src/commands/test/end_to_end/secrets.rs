@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use dev::cluster::kubeadm_config::{PATH, add_fields};
+use dev::cluster::kubeadm_config::PATH;
 use dev::cluster::{ClusterError, JoinTicket};
 use dev::machine::Machine;
+use lab::cluster::{TestCluster as _, add_fields};
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;

@@ -3,9 +3,10 @@
 use std::thread;
 use std::time::Duration;
 
-use dev::cluster::kubeadm_config::{PATH, add_fields};
+use dev::cluster::kubeadm_config::PATH;
 use dev::cluster::{JoinTicket, Role};
 use dev::machine::Machine;
+use lab::cluster::{TestCluster as _, add_fields};
 
 use super::printed::{ODDITY, join_commands};
 use super::stage::{STEP_TIMEOUT, Stage, expect};

@@ -6,6 +6,7 @@ use dev::cluster::{Cluster, ClusterError, Role};
 use dev::components::ComponentSet;
 use dev::machine::Machine;
 use dev::progress::Progress;
+use lab::cluster::TestCluster as _;
 
 use super::captures::{Captures, REFERENCE};
 use crate::error::Error;

@@ -4,7 +4,8 @@ use std::thread;
 use std::time::Duration;
 
 use dev::cluster::JoinTicket;
-use dev::cluster::kubeadm_config::{PATH, add_fields};
+use dev::cluster::kubeadm_config::PATH;
+use lab::cluster::{TestCluster as _, add_fields};
 
 use super::ordinary::WORKER;
 use super::stage::{STEP_TIMEOUT, Stage};

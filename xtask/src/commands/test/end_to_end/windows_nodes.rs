@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use dev::cluster::{Cluster, ClusterError};
+use lab::cluster::TestCluster as _;
 use serde_json::{Value, json};
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};

@@ -1,7 +1,7 @@
 //! Lists the members of a stacked etcd.
 
-use super::{Cluster, ClusterError};
-use crate::machine::Machine;
+use dev::cluster::ClusterError;
+use dev::machine::Machine;
 
 /// Asks etcd with the certificate that kubeadm makes for this.
 const MEMBERS: &str = "cd /etc/kubernetes/pki/etcd && etcdctl --endpoints https://127.0.0.1:2379 --cacert ca.crt \
@@ -33,13 +33,6 @@ impl EtcdMember {
     /// Whether this is a voting member that has started.
     pub fn votes(&self) -> bool {
         self.started && !self.learner
-    }
-}
-
-impl Cluster<'_> {
-    /// The etcd members, according to the member on the first machine.
-    pub fn etcd_members(&self) -> Result<Vec<EtcdMember>, ClusterError> {
-        etcd_members(self.first()?)
     }
 }
 

@@ -2,51 +2,45 @@
 //!
 //! They have the same names, addresses and directories as other machines, and the same commands work on them:
 //!
+//! - their *driver* starts them, and runs QEMU and SSH as *attendants* in their cgroups (`qemu`, `attendant`);
 //! - the *hardware* determines QEMU's command line (`hardware`, `power`);
 //! - the *port* is a shell inside that needs no network; a machine gets its identity through it (`port`,
 //!   `introduction`);
 //! - commands run over SSH (`ssh`);
 //! - QEMU itself is controlled through its *monitor* (`monitor`);
-//! - a running machine can be *saved* with its memory, and others resume from it within seconds (`saved`).
+//! - a running machine can be *saved* with its memory, and others resume from it within seconds (`saved`, `template`).
 
+mod attendant;
 mod hardware;
 mod introduction;
 mod monitor;
 mod port;
 mod power;
+mod processor;
+mod qemu;
 mod saved;
 mod ssh;
+mod template;
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+pub(crate) use attendant::attend_if_asked;
+use dev::machine::{Claim, ClaimError, Driver, Identity, Machine, Namespaces};
 pub use hardware::{Hardware, Kernel, Pace};
-pub use port::PortError;
-pub use saved::{SaveError, SavedMachine};
+pub use processor::Processor;
+pub use template::{
+    add_virtual, boot_virtual, complete_node, ensure_saved, ensure_saved_node, without_boot_loader,
+};
 
-pub use crate::components::Processor;
-
-pub(super) use power::{PowerError, create_disk, start};
-pub(super) use saved::save;
-pub(super) use ssh::arguments as ssh_arguments;
-
-use super::slot::Slot;
-use super::teardown::{DirectoryError, remove_directory};
-
-/// The directory for QEMU's sockets and pipes. It is under `/run` because socket paths have to be short.
+/// The directory for QEMU's sockets and pipes. It is under `/run` because socket paths have to be short. They outlast
+/// their machine, and the next one with its number replaces them.
 const RUNTIME: &str = "/run/kubewright-dev/machines";
 
 /// The sockets and pipes of a machine.
-pub(super) fn runtime_directory(group: &str) -> PathBuf {
+fn runtime_directory(group: &str) -> PathBuf {
     Path::new(RUNTIME).join(group)
-}
-
-/// Removes the sockets and pipes of all machines of a slot.
-pub(super) fn remove_runtime(slot: Slot) -> Result<(), DirectoryError> {
-    let entries = std::fs::read_dir(RUNTIME).into_iter().flatten().flatten();
-    let groups = entries.filter_map(|entry| entry.file_name().into_string().ok());
-    groups.filter(|group| slot.owns(group)).try_for_each(|group| remove_directory(&runtime_directory(&group)))
 }
 
 /// The file that describes a virtual machine's hardware. Other machines have none.
@@ -60,8 +54,35 @@ fn disk_path(machine: &Path) -> PathBuf {
 }
 
 /// Whether the machine in this directory is a virtual one.
-pub(super) fn is_in(machine: &Path) -> bool {
+pub(crate) fn is_in(machine: &Path) -> bool {
     hardware_path(machine).exists()
+}
+
+/// The driver of the machine in this directory.
+pub(crate) fn driver_of(machine: &Path) -> &'static dyn Driver {
+    if is_in(machine) { &qemu::Qemu } else { &Namespaces }
+}
+
+/// Creates an announced machine as a virtual machine, and boots it.
+fn create(claim: &Claim<'_>, identity: &Identity, hardware: &Hardware) -> Result<Machine, ClaimError> {
+    let machine = claim.machine(identity);
+    let path = machine.directory();
+    std::fs::create_dir_all(path).map_err(|source| ClaimError::Write { path: path.into(), source })?;
+    power::create_disk(claim.lock(), path, hardware)?;
+    claim.start(&machine)?;
+    Ok(machine)
+}
+
+/// Changes the hardware of a stopped virtual machine. It keeps its disk.
+pub fn change_hardware(machine: &Machine, hardware: &Hardware) -> Result<(), ClaimError> {
+    let path = machine.directory();
+    hardware.keep(path).map_err(|source| ClaimError::Write { path: path.into(), source })
+}
+
+/// The hardware address of a virtual machine: QEMU's prefix, then its IPv4 block, slot and number.
+fn mac(identity: &Identity) -> String {
+    let [_, block, slot, _] = identity.addresses().v4.octets();
+    format!("52:54:00:{block:02x}:{slot:02x}:{:02x}", identity.index.number())
 }
 
 /// Makes an image with the files of a directory, for [`Hardware::further_disks`]. Machines find it by its label.

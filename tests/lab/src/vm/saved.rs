@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use dev::machine::{ClaimError, Machine};
 use serde_json::{Value, json};
 
 use super::hardware::Hardware;
@@ -11,7 +12,6 @@ use super::monitor::{self, Monitor};
 use super::port::{Port, PortError};
 use super::ssh::quote;
 use super::{disk_path, introduction, runtime_directory};
-use crate::machine::machine::Machine;
 
 /// Timeout for preparing the machine, and for QEMU to write the memory.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(300);
@@ -26,6 +26,12 @@ pub enum SaveError {
     Port(#[from] PortError),
     #[error("QEMU doesn't save the memory: it answers {answer}")]
     Refused { answer: String },
+}
+
+impl From<SaveError> for ClaimError {
+    fn from(error: SaveError) -> Self {
+        Self::Driver(error.into())
+    }
 }
 
 /// A directory with a saved machine.

@@ -2,10 +2,34 @@
 
 use std::path::{Path, PathBuf};
 
-use super::cache::Cache;
-use super::program::{KUBEADM, KUBERNETES, LOG_RUNNER, WINDOWS_FLANNEL, WINDOWS_NODE};
-use super::{ComponentsError, begin, news};
-use crate::progress::Progress;
+use dev::components::cache::Cache;
+use dev::components::go::WINDOWS;
+use dev::components::program::{Build, FLANNEL, KUBE_PROXY, KUBELET, KUBERNETES, Linking, program};
+use dev::components::{ComponentsError, begin, news};
+use dev::progress::Progress;
+
+use super::kubeadm::KUBEADM;
+
+/// The program under which the kubelet of a Windows node runs. It has no version to report.
+const LOG_RUNNER: Build = Build {
+    name: "kube-log-runner",
+    programs: &[program(
+        "kube-log-runner",
+        "k8s.io/component-base/logs/kube-log-runner",
+        &["--help"],
+        "-also-stdout",
+    )],
+    variables: &[],
+    seconds: 20,
+    ..KUBEADM
+};
+
+/// The Kubernetes components of a Windows node.
+const WINDOWS_NODE: Build =
+    Build { name: "windows-node", programs: &[KUBELET, KUBE_PROXY], seconds: 700, ..KUBEADM };
+
+/// Flannel needs C only on Linux.
+const WINDOWS_FLANNEL: Build = Build { linking: Linking::Go, tags: &[], ..FLANNEL };
 
 /// Programs for Windows that are compiled together.
 #[derive(Clone, Copy, Debug)]
@@ -33,8 +57,8 @@ pub fn ensure_for_windows(
         WindowsBuild::Node => &WINDOWS_NODE,
         WindowsBuild::Flannel => &WINDOWS_FLANNEL,
     };
-    let (release, go, root) = begin(cache, version, &KUBERNETES, progress)?;
-    let go = go.for_windows();
+    let (release, mut go, root) = begin(cache, version, &KUBERNETES, progress)?;
+    (go.system, go.architecture) = (WINDOWS.into(), "amd64".into());
     news::follow(progress, |reporter| {
         let cache = Cache::new(&root, reporter);
         cache.reporter.ahead(go.estimate(&cache, &release, &[build]));

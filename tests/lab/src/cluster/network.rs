@@ -5,11 +5,12 @@
 
 use std::time::{Duration, Instant};
 
+use dev::cluster::{Cluster, ClusterError, IpFamilies};
+use dev::machine::Machine;
+use dev::progress::Progress;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, ClusterError, IpFamilies};
-use crate::machine::Machine;
-use crate::progress::Progress;
+use super::TestCluster as _;
 
 const NAMESPACE: &str = "network-scenario";
 const PORT: u16 = 8080;

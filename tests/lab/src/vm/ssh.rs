@@ -4,9 +4,10 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use dev::machine::Identity;
+use dev::machine::host_command::{HostCommandError, run};
+
 use super::runtime_directory;
-use crate::machine::host_command::{HostCommandError, run};
-use crate::machine::identity::Identity;
 
 /// The path of the cluster's SSH key, with which this host logs in to the machines.
 fn key_path(machine: &Path) -> PathBuf {

@@ -1,9 +1,11 @@
-//! Checks on running machines that they behave as this module documents.
+//! Checks on running machines that they behave as `docs/contributing/testing.md` says.
 
 use std::time::{Duration, Instant};
 
-use super::{Claim, ClaimError, ExecError, Machine};
-use crate::progress::Progress;
+use dev::machine::{Claim, ClaimError, ExecError, Machine};
+use dev::progress::Progress;
+
+use super::TestMachine as _;
 
 /// A promise that isn't kept.
 #[derive(Debug, thiserror::Error)]

@@ -6,13 +6,17 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::node_files::{SYSCTL, render_hosts, render_resolv_conf};
-use super::template::{self, CONTAINERD_STATE, TemplateError, lock};
-use super::{CONFLIST, ClusterError, IpFamilies, render_conflist};
-use crate::components::{self, ComponentSet, Debian, DiskImage};
-use crate::machine::vm::{Hardware, Kernel, Pace, SavedMachine};
-use crate::machine::{Claim, ClusterName, Lab, Machine, Oddities};
-use crate::progress::Progress;
+use dev::cluster::node_files::{SYSCTL, render_hosts, render_resolv_conf};
+use dev::cluster::template::{self, CONTAINERD_STATE, TemplateError, lock};
+use dev::cluster::{CONFLIST, ClusterError, IpFamilies, render_conflist};
+use dev::components::{ComponentSet, Debian};
+use dev::machine::{Claim, ClaimError, ClusterName, Lab, Machine, Oddities};
+use dev::progress::Progress;
+
+use super::saved::{SavedMachine, save};
+use super::{Hardware, Kernel, Pace, change_hardware, create};
+use crate::components::{self, DiskImage};
+use crate::machine::TestMachine as _;
 
 /// The script that runs on the first boot of a disk.
 const FIRST_BOOT: &str = "set -e
@@ -116,7 +120,7 @@ pub fn add_virtual(
     }
     let mut machines = Vec::new();
     for identity in &identities {
-        let (machine, _) = claim.create_virtual_machine(identity, hardware)?;
+        let machine = create(claim, identity, hardware)?;
         machine.write_file("/etc/hosts", render_hosts(&identities).as_bytes(), 0o644)?;
         let resolver = render_resolv_conf(identity, IpFamilies::Ipv4);
         machine.write_file("/etc/resolv.conf", resolver.as_bytes(), 0o644)?;
@@ -143,11 +147,11 @@ fn key(image: &DiskImage, pace: Pace) -> String {
 fn make(claim: &Claim<'_>, image: &DiskImage, pace: Pace, target: &Path) -> Result<(), TemplateError> {
     let identity = claim.announce(&"disk".parse()?)?;
     let hardware = without_boot_loader(image);
-    let (machine, _) = claim.create_virtual_machine(&identity, &hardware)?;
+    let machine = create(claim, &identity, &hardware)?;
     machine.command(&["sh", "-c", FIRST_BOOT]).succeed()?;
     machine.stop()?;
-    claim.change_hardware(&machine, &Hardware { kernel: None, pace, ..hardware })?;
+    change_hardware(&machine, &Hardware { kernel: None, pace, ..hardware })?;
     claim.start(&machine)?;
-    claim.save(&machine, target)?;
+    save(&machine, target).map_err(ClaimError::from)?;
     Ok(())
 }

@@ -3,11 +3,10 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use dev::machine::Identity;
 use serde::{Deserialize, Serialize};
 
-use super::{disk_path, hardware_path};
-use crate::components::Processor;
-use crate::machine::identity::Identity;
+use super::{Processor, disk_path, hardware_path, mac};
 
 /// The hardware of a virtual machine. It is stored in the machine's directory for later starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -129,7 +128,7 @@ impl Hardware {
         let own = format!("if=none,id=disk,format=qcow2,cache=unsafe,file={}", option(&disk_path(machine)));
         add(&["-drive", &own, "-device", "virtio-blk-pci,drive=disk"]);
         let link = format!("tap,id=link,ifname={link},script=no,downscript=no");
-        let adapter = format!("virtio-net-pci,netdev=link,romfile=,mac={}", identity.mac());
+        let adapter = format!("virtio-net-pci,netdev=link,romfile=,mac={}", mac(identity));
         add(&["-netdev", &link, "-device", &adapter, "-device", "virtio-rng-pci"]);
         let port = format!("pipe,id=port,path={}", option(&runtime.join("port")));
         let device = format!("virtserialport,chardev=port,name={}", super::port::NAME);
@@ -162,7 +161,7 @@ fn option(path: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::slot::{MachineIndex, Slot};
+    use dev::machine::{MachineIndex, Slot};
 
     fn identity() -> Identity {
         Identity {

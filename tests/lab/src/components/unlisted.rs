@@ -2,12 +2,14 @@
 
 use std::path::{Path, PathBuf, absolute};
 
-use super::cache::Cache;
-use super::go::{Go, Module};
-use super::program::{Build, ETCD, KUBERNETES, OWN, Purpose};
-use super::release::{FORMER, Release};
-use super::{ComponentsError, ensure_host_packages, files, news};
-use crate::progress::Progress;
+use dev::components::cache::Cache;
+use dev::components::go::{Go, Module};
+use dev::components::program::{Build, ETCD, KUBERNETES, OWN, Purpose};
+use dev::components::release::Release;
+use dev::components::{ComponentsError, ensure_host_packages, files, news};
+use dev::progress::Progress;
+
+use super::oldest_upgrade::FORMER;
 
 /// A project whose releases are examined.
 #[derive(Clone, Copy, Debug)]

@@ -9,11 +9,10 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::enter::PROGRAM;
+use dev::machine::{ClusterName, DownError, ExecError, Lab, LabError, THIS_PROGRAM, record_path};
+use dev::progress::Progress;
+
 use super::host_view::{HostView, ViewError};
-use super::lab::record_path;
-use super::{ClusterName, DownError, ExecError, Lab, LabError};
-use crate::progress::Progress;
 use crate::random::Random;
 
 /// The longest that `down` may take on a busy host.
@@ -240,7 +239,7 @@ impl Campaign<'_> {
     }
 
     fn start(&self, arguments: &[String]) -> Result<Child, CampaignError> {
-        Command::new(PROGRAM)
+        Command::new(THIS_PROGRAM)
             .args(arguments)
             .stdin(Stdio::null())
             .stdout(Stdio::null())

@@ -11,6 +11,14 @@ pub enum Processor {
 }
 
 impl Processor {
+    /// The name that Debian and Go have for this architecture.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Amd64 => "amd64",
+            Self::Arm64 => "arm64",
+        }
+    }
+
     /// The QEMU program for this architecture.
     pub fn emulator(self) -> &'static str {
         match self {

@@ -5,8 +5,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::machine::identity::Identity;
-use crate::machine::slot::{V4_PREFIX, V6_PREFIX};
+use dev::machine::{Identity, V4_PREFIX, V6_PREFIX};
 
 /// Where systemd-networkd finds the addresses.
 const NETWORK: &str = "/etc/systemd/network/10-machine.network";
@@ -25,7 +24,7 @@ echo 3 >/proc/sys/vm/drop_caches
 /// Renders the commands that give a machine this identity. They are idempotent.
 pub fn render(identity: &Identity, machine_id: &str, key: &str, now: SystemTime) -> String {
     let (own, gateway) = (identity.addresses(), identity.slot.gateway());
-    let (name, mac) = (&identity.name, identity.mac());
+    let (name, mac) = (&identity.name, super::mac(identity));
     let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     format!(
         "date --set=@{seconds} >/dev/null\n\
@@ -48,7 +47,7 @@ pub fn render(identity: &Identity, machine_id: &str, key: &str, now: SystemTime)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::slot::{MachineIndex, Slot};
+    use dev::machine::{MachineIndex, Slot};
 
     #[test]
     fn a_machine_learns_its_name_and_addresses() {

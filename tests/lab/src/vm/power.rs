@@ -5,15 +5,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use dev::machine::host_command::{HostCommandError, run};
+use dev::machine::{ClaimError, Machine, THIS_PROGRAM, network};
+
+use super::attendant::{ATTEND, AttendantPlan};
 use super::hardware::Hardware;
 use super::monitor::{self, Monitor};
 use super::port::{Port, PortError};
 use super::{disk_path, introduction, runtime_directory, ssh};
-use crate::machine::enter;
-use crate::machine::host_command::{HostCommandError, run};
-use crate::machine::machine::Machine;
-use crate::machine::network;
-use crate::machine::plan::AttendantPlan;
 
 /// Timeout for the kernel and the first services to start, on an emulated processor of a busy host.
 const POWER_ON_TIMEOUT: Duration = Duration::from_secs(900);
@@ -34,6 +33,12 @@ pub enum PowerError {
     },
 }
 
+impl From<PowerError> for ClaimError {
+    fn from(error: PowerError) -> Self {
+        Self::Driver(error.into())
+    }
+}
+
 /// Creates the machine's own disk as an overlay that holds only the differences from the base disk.
 pub fn create_disk(lock: &File, machine: &Path, hardware: &Hardware) -> Result<(), PowerError> {
     let disk = disk_path(machine);
@@ -45,26 +50,29 @@ pub fn create_disk(lock: &File, machine: &Path, hardware: &Hardware) -> Result<(
 }
 
 /// Powers the machine on, and returns once it has its name and its addresses.
-pub fn start(lock: &File, machine: &Machine, groups: Vec<PathBuf>) -> Result<(), PowerError> {
+pub fn start(lock: &File, machine: &Machine) -> Result<(), PowerError> {
     let (directory, identity) = (machine.directory(), machine.identity());
     let io = |path: &Path| {
         let path = path.to_owned();
         move |source| PowerError::Io { path, source }
     };
     let runtime = runtime_directory(&identity.group());
+    if runtime.exists() {
+        std::fs::remove_dir_all(&runtime).map_err(io(&runtime))?;
+    }
     std::fs::create_dir_all(&runtime).map_err(io(&runtime))?;
     let told =
         |source| PowerError::Port { machine: machine.to_string(), console: machine.end_of_console(), source };
     let port = Port::make(&runtime).map_err(told)?;
     let mut hardware = Hardware::load(directory).map_err(io(directory))?;
     let plan = AttendantPlan {
-        groups,
+        groups: machine.group_directories(),
         network: Some(identity.slot.switch()),
         command: hardware.command(identity, directory, &runtime, &network::port(identity.index)),
         log: Some(directory.join("console.log")),
     };
     let plan = serde_json::to_string(&plan).map_err(io::Error::from).map_err(io(directory))?;
-    run(lock, enter::PROGRAM, [enter::ATTEND, &plan])?;
+    run(lock, THIS_PROGRAM, [ATTEND, &plan])?;
     if hardware.resumes.is_some() {
         let socket = monitor::path(identity);
         Monitor::await_socket(&socket).and_then(|mut monitor| monitor.resume()).map_err(io(&socket))?;

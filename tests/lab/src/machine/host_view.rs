@@ -8,9 +8,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::reservation::{TABLE, Table};
-use super::slot::Slot;
-use super::{Lab, ReservationError};
+use dev::machine::reservation::{TABLE, Table};
+use dev::machine::{Lab, ReservationError, Slot};
 
 /// A failure to inspect the host.
 #[derive(Debug, thiserror::Error)]
@@ -38,7 +37,7 @@ impl HostView {
             let names = list(Path::new(directory))?.into_iter().filter(|name| !is_foreign(name));
             lines.extend(names.map(|name| format!("{what} {name}")));
         }
-        for hierarchy in lab.hierarchies.iter() {
+        for hierarchy in lab.hierarchies().iter() {
             for name in list(&hierarchy.mount)? {
                 let path = hierarchy.mount.join(&name);
                 if path.is_dir() && !is_foreign(&name) {

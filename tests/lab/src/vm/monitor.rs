@@ -5,10 +5,10 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use dev::machine::Identity;
 use serde_json::{Value, json};
 
 use super::runtime_directory;
-use crate::machine::identity::Identity;
 
 const MONITOR_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Timeout for QEMU to start listening, even on a busy host.

@@ -1,13 +1,16 @@
 //! Disk images for virtual machines: a Debian tree with a kernel, and further directories laid over it.
 
-use std::path::{Path, PathBuf};
+use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
 
-use super::cache::{Cache, Entry, Key};
-use super::rootfs::{self, Debian};
-use super::{ComponentsError, Processor, files};
+use dev::components::cache::{Cache, Entry, Key};
+use dev::components::{ComponentsError, Debian, ensure_host_packages, files, news, rootfs};
+use dev::progress::Progress;
 
-/// The unit that runs the shell behind a virtual machine's port (`machine/vm/port.rs`).
+use super::emulator::ensure_emulator;
+use crate::vm::Processor;
+
+/// The unit that runs the shell behind a virtual machine's port (`vm/port.rs`).
 const SERVICE_NAME: &str = "kubewright-port.service";
 /// The text of the unit [`SERVICE_NAME`].
 const SERVICE: &str = "\
@@ -96,7 +99,7 @@ pub const VIRTUAL_ARM64: Debian = Debian {
         "udev",
         "zstd",
     ],
-    foreign: Some(Processor::Arm64),
+    architecture: Some(Processor::Arm64.name()),
     ..Debian::USUAL
 };
 
@@ -105,17 +108,26 @@ const fn of_virtual_machines(suite: &'static str) -> Debian {
 }
 
 /// The processor that QEMU emulates for a distribution.
-pub(super) fn processor_of(debian: Debian) -> Processor {
-    debian.foreign.unwrap_or(Processor::Amd64)
+fn processor_of(debian: Debian) -> Processor {
+    if debian.architecture == Some(Processor::Arm64.name()) { Processor::Arm64 } else { Processor::Amd64 }
+}
+
+/// Returns a disk for virtual machines: a Debian tree with the directories of `over` laid over it.
+pub fn ensure_disk(
+    cache: &Path,
+    debian: Debian,
+    over: &[(&str, PathBuf)],
+    progress: &mut dyn Progress,
+) -> Result<DiskImage, ComponentsError> {
+    ensure_host_packages(progress)?;
+    ensure_emulator(processor_of(debian), progress)?;
+    let root = absolute(cache).map_err(files::at("find", cache))?;
+    news::follow(progress, |reporter| ensure(&Cache::new(&root, reporter), debian, over))
 }
 
 /// Returns a disk with the tree of a distribution. `over` lists directories to lay over it, each as its path
 /// on the disk and its path on this host.
-pub(super) fn ensure(
-    cache: &Cache,
-    debian: Debian,
-    over: &[(&str, PathBuf)],
-) -> Result<DiskImage, ComponentsError> {
+fn ensure(cache: &Cache, debian: Debian, over: &[(&str, PathBuf)]) -> Result<DiskImage, ComponentsError> {
     let (tree, processor) = (rootfs::ensure(cache, debian)?, processor_of(debian));
     let mut parts =
         vec![REVISION.to_owned(), cache.identity(&tree), SERVICE.to_owned(), PARTITIONS.to_owned()];
