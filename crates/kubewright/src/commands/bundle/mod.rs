@@ -2,7 +2,7 @@
 
 mod additions;
 mod at_hand;
-mod compiled;
+pub(super) mod compiled;
 mod containerd;
 mod downloader;
 mod early_start;
@@ -29,7 +29,6 @@ use serde_json::json;
 
 use additions::Additions;
 pub use at_hand::version_at_hand;
-pub(super) use compiled::compiled_release;
 pub use containerd::fetch_runtime;
 pub use early_start::prepare_while_downloading;
 use published::{News, Published, Wanted};

@@ -14,9 +14,8 @@ use serde_json::json;
 use super::error::DevError;
 use super::{cluster_name, configuration, machine_tree, open_lab};
 use crate::cli::names::{self, Name};
-use crate::commands::bundle::{
-    MODULES, PROGRAMS, RELEASE, compiled_release, named_version, published, unreached,
-};
+use crate::commands::bundle::compiled::compiled_release;
+use crate::commands::bundle::{MODULES, PROGRAMS, RELEASE, named_version, published, unreached};
 use crate::commands::{Command, Failure};
 use crate::render::Progress;
 
