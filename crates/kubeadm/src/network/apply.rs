@@ -22,7 +22,7 @@ use super::ranges::PodRanges;
 use super::source::{LoadedManifest, Source};
 use super::status::{NetworkStatus, agents, plugin};
 use super::windows::{self, Installed, WindowsRequest};
-use super::{Rollout, cluster_configuration, configurations, former_flannel, open, variant, wait_for_plugin};
+use super::{Rollout, cluster_configuration, configurations, open, variant, wait_for_plugin};
 use crate::config::object_file::fields_at;
 use crate::context::event::NetworkNotice;
 use crate::context::question::{Question, confirm};
@@ -92,11 +92,6 @@ pub async fn apply(
 
     let present = agents(&client).await?;
     let earlier = present.iter().find_map(Agent::of);
-    if let Some(earlier) = earlier
-        && former_flannel::stays(&request.source, earlier, manifest.agent().map_err(failed)?)
-    {
-        manifest = Manifest::parse(&former_flannel::manifest()).map_err(failed)?;
-    }
     let agent = manifest.agent().map_err(failed)?;
     let (title, known) = (agent.title_with_version(), agent.known());
     if let Some(earlier) = earlier
@@ -303,16 +298,6 @@ mod tests {
             "this cluster already has a Pod network, Flannel v0.28.11: Calico v3.32.1 would be a second one";
         check(&flannel, &calico, &file, Some(second));
         check(&flannel, &newer, &file, None);
-        let built_in = agent("kube-flannel", "kube-flannel-ds", "v0.28.10");
-        for (named, wanted, stays) in
-            [(None, &built_in, true), (Some("v0.28.10".into()), &built_in, false), (None, &newer, false)]
-        {
-            let source = Source::Known(&CHOICES[0], named);
-            assert_eq!(
-                former_flannel::stays(&source, Agent::of(&flannel).unwrap(), Agent::of(wanted).unwrap()),
-                stays
-            );
-        }
         check(&newer, &flannel, &file, None);
         let older = "the cluster has Flannel v0.29.0, which is newer than Flannel v0.28.11";
         check(&newer, &flannel, &Source::Known(&CHOICES[0], None), Some(older));

@@ -11,7 +11,6 @@ mod enforcement;
 mod error;
 mod evidence;
 mod fit;
-mod former_flannel;
 mod known;
 mod manifest;
 mod namespaces;

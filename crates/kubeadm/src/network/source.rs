@@ -9,8 +9,7 @@ use cluster::api::version::KubernetesVersion;
 use serde_json::{Value, json};
 
 use super::error::NetworkError;
-use super::former_flannel;
-use super::known::{CHOICES, Choice, FLANNEL, Variant};
+use super::known::{CHOICES, Choice, Variant};
 use super::manifest::Manifest;
 use super::published::{Published, recognize};
 use crate::Context;
@@ -122,9 +121,7 @@ impl Source {
             Ok(manifest) => Ok(LoadedManifest {
                 manifest,
                 origin,
-                is_published: matches!(self, Self::Known(..))
-                    || recognize(text.as_bytes()).is_some()
-                    || text == former_flannel::manifest(),
+                is_published: matches!(self, Self::Known(..)) || recognize(text.as_bytes()).is_some(),
             }),
             Err(source) => Err(NetworkError::Manifest { origin, source }),
         };
@@ -137,12 +134,6 @@ impl Source {
             {
                 return Ok(bundled);
             }
-        }
-        if let Self::Known(choice, None) = self
-            && choice.network.name == FLANNEL.name
-            && former_flannel::is_preferred(context).await
-        {
-            return parse(Self::Known(choice, Some(former_flannel::VERSION.into())).text(context).await?);
         }
         parse(self.text(context).await?)
     }
@@ -157,9 +148,6 @@ impl Source {
                 let text = match (version.as_deref().filter(|version| *version != pin.version), pin.text()) {
                     (None, Some(text)) => text.to_owned(),
                     (None, None) => download(context, pin.url, Some(pin.digest)).await?,
-                    (Some(former_flannel::VERSION), _) if pin.network == FLANNEL.name => {
-                        former_flannel::manifest()
-                    }
                     // Patch releases of a chart differ in their images.
                     (Some(other), Some(text)) if pin.url.is_empty() => {
                         text.replace(&format!(":{}", pin.version), &format!(":{other}"))
