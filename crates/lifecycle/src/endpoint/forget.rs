@@ -25,6 +25,7 @@ pub struct Forgotten {
 /// Removes a name or an address. From then on, clients that still use it cannot connect to this node's API server.
 pub async fn forget(context: Context<'_>, name: &str, force: bool) -> Result<Forgotten, EndpointError> {
     self_hosted::refuse::<EndpointError>(context, "endpoint forget")?;
+    proxy::refuse_haproxy(context.host)?;
     let _permit = Permit::on_host(context, Operation::EndpointForget)?;
     let site = EndpointHost::observe(context).await?;
     let (name, _) = parse_host_port(name)?;

@@ -159,6 +159,7 @@ pub async fn plan_move(
     is_alone: bool,
 ) -> Result<ReaddressPlan, ReaddressError> {
     self_hosted::refuse::<NodeError>(context, "node readdress")?;
+    proxy::refuse_haproxy(context.host)?;
     Operation::Readdress.check(context).await?;
     let (host, moves) = (context.host, &relocation.moves);
     let (found, has_control_plane) =

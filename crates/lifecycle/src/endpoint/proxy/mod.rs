@@ -32,6 +32,7 @@ pub(crate) use refresh::forget_server;
 pub use refresh::{refresh, refresh_if_due};
 pub use run::{State, run};
 pub use status::{ProxyStatus, ServerStatus, status};
+pub(crate) use units::refuse_haproxy;
 pub use virtual_address::VirtualAddress;
 
 use super::EndpointError;

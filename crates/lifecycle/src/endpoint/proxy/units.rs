@@ -24,12 +24,16 @@ pub(super) const HAPROXY_CONFIG: &str = "/etc/kubewright/haproxy.cfg";
 /// does not make all its nodes reload systemd.
 const REFRESH_EVERY: Duration = Duration::from_secs(15);
 
-/// The settings of the installed proxy. Refuses a node on which Kubewright 0.2.0 has set up haproxy: nothing here can
-/// update or replace that, and the node may reach its cluster through it.
+/// Refuses a node on which Kubewright 0.2.0 has set up haproxy. Nothing here can update or replace that, and the node may
+/// reach its cluster through it.
+pub(crate) fn refuse_haproxy(host: &dyn Observe) -> Result<(), EndpointError> {
+    host.info(Path::new(HAPROXY_CONFIG))?
+        .map_or(Ok(()), |_| Err(EndpointError::Haproxy { path: HAPROXY_CONFIG }))
+}
+
+/// The settings of the installed proxy; `None` if there is none.
 pub(super) fn installed(host: &dyn Observe) -> Result<Option<Settings>, EndpointError> {
-    if host.info(Path::new(HAPROXY_CONFIG))?.is_some() {
-        return Err(EndpointError::Haproxy { path: HAPROXY_CONFIG });
-    }
+    refuse_haproxy(host)?;
     Ok(Settings::read(host)?)
 }
 
