@@ -19,7 +19,18 @@ const EMULATOR: &[Package] = &[
 ];
 const RUNNER: &str = "qemu-arm-static -L /usr/arm-linux-gnueabihf";
 /// The packages that make no system calls themselves, and those that build operations from them.
-const PACKAGES: [&str; 6] = ["bundle", "cluster", "kubeadm", "lifecycle", "pki", "yaml"];
+const PACKAGES: [&str; 10] = [
+    "bundle",
+    "cluster",
+    "hard-way",
+    "kubeadm",
+    "lifecycle",
+    "pki",
+    "selfhosting",
+    "simulated-nodes",
+    "yaml",
+    "zones",
+];
 /// The tests that cannot pass under QEMU.
 const NOT_EMULATED: [&str; 2] = [
     // QEMU turns `vfork` into `fork`, so the parent of a missing program learns only of the status 127.

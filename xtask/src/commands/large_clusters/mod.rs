@@ -27,7 +27,7 @@ pub const FLAGS: &[Flag] = &[NODES, ROUNDS, VERSION, WRITE, BUILD];
 /// The parts, in the order in which they run: `defaults` and `tuned` are storms of joins.
 const PARTS: [&str; 3] = ["defaults", "tuned", "sizes"];
 
-/// Precedes the figures. The two sides are in `crates/lifecycle/src/simulated_nodes`.
+/// Precedes the figures. The two sides are in `crates/simulated-nodes`.
 const OMISSIONS: &str = "\
 | side | what the simulator runs | what it leaves out |
 |---|---|---|
