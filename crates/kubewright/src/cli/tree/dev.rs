@@ -59,9 +59,9 @@ const UP: Command = Command::run(
         ),
         Flag::choice(
             "endpoint",
-            &["first", "local", "virtual", "haproxy"],
+            &["first", "local", "virtual"],
             "Control-plane endpoint: the API server of cp1, a proxy on every machine, or a virtual address that moves \
-             between control-plane machines, for which haproxy is the former name.",
+             between control-plane machines.",
         ),
         Flag::switch("at-once", "Join all further control-plane nodes at the same time."),
         Flag::switch("bare", "Only boot the machines, with all components installed, without setting up a cluster."),
