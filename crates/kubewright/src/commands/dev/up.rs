@@ -150,7 +150,7 @@ fn spec(command: &Command<'_>) -> Result<ClusterSpec, DevError> {
 fn with_endpoint(command: &Command<'_>, cluster: &Cluster<'_>, needed: String) -> Result<String, DevError> {
     let endpoint = match command.invocation.flags.string(names::ENDPOINT) {
         "local" => Endpoint::Local,
-        "virtual" | "haproxy" => Endpoint::Virtual,
+        "virtual" => Endpoint::Virtual,
         _ => return Ok(needed),
     };
     let address = cluster.provide_endpoint(Path::new(THIS_PROGRAM), endpoint)?;
