@@ -32,7 +32,7 @@ impl Key {
             hash.update((part.as_ref().len() as u64).to_le_bytes());
             hash.update(part);
         }
-        Self(hash.finalize().iter().take(8).map(|byte| format!("{byte:02x}")).collect())
+        Self(hex::encode(&hash.finalize()[..8]))
     }
 }
 

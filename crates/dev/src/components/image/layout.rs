@@ -111,7 +111,7 @@ fn place(blob: &[u8]) -> String {
 
 fn digest(blob: &[u8]) -> String {
     let hash = Sha256::digest(blob);
-    hash.iter().fold(String::from("sha256:"), |text, byte| format!("{text}{byte:02x}"))
+    format!("sha256:{}", hex::encode(hash))
 }
 
 fn append(archive: &mut Builder<impl io::Write>, path: &str, content: &[u8]) -> io::Result<()> {
