@@ -154,7 +154,7 @@ fn only_the_dev_commands_and_compiled_bundles_use_the_crate_dev() {
     let library = fs::read_to_string(crates.join("dev/src/lib.rs")).unwrap();
     let modules = library.lines().filter_map(|line| line.strip_prefix("pub mod ")?.strip_suffix(';'));
     let paths: Vec<String> =
-        modules.map(|module| format!("dev::{module}")).chain(["use dev".into()]).collect();
+        modules.map(|module| format!("dev::{module}")).chain(["use dev::".into()]).collect();
     let uses_dev = |file: &PathBuf| {
         let code = code_of(&fs::read_to_string(file).unwrap());
         paths.iter().any(|path| code.contains(path))
