@@ -141,15 +141,15 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("manifests and records survive power loss")
         .time("1 min")
         .example("--cuts 10"),
-    Command::campaign("virtual-machines", whole_machines::FLAGS, whole_machines::run)
+    Command::campaign("virtual-machines", virtual_machines::FLAGS, virtual_machines::run)
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
         .time("7 min for `short`, 90 min for `life`")
         .takes("[short | node | life | packages | certificates | selinux | permissive | guarded | patches | limits | conformance | arm64 | dev-up]...")
         .example("node --suite trixie"),
-    Command::campaign("machine-guarantees", machines_check::FLAGS, machines_check::run)
+    Command::campaign("machine-guarantees", machine_guarantees::FLAGS, machine_guarantees::run)
         .about("test machines do what they promise")
         .example("--virtual trixie"),
-    Command::campaign("machine-cleanup", machines_campaign::FLAGS, machines_campaign::run)
+    Command::campaign("machine-cleanup", machine_cleanup::FLAGS, machine_cleanup::run)
         .about("a killed `up` leaves nothing behind after `down`; it compares the whole host, so run nothing beside it")
         .example("--kills 4"),
     Command::campaign("arm-32-bit", arm_32_bit::FLAGS, arm_32_bit::run)

@@ -2,7 +2,6 @@
 
 mod outcome;
 mod round;
-pub mod settled;
 
 use std::cell::RefCell;
 use std::fmt::Write as _;

@@ -17,6 +17,7 @@ mod objections;
 mod packages;
 mod patches;
 mod selinux;
+mod settled;
 mod sites;
 mod stage;
 mod swap;
@@ -29,7 +30,7 @@ use std::time::Instant;
 use dev::causes::in_a_line;
 use lab::components::VIRTUAL as DISTRIBUTIONS;
 
-use super::{BUILD, DEFAULT_VERSION, build, machines_check, open_lab};
+use super::{BUILD, DEFAULT_VERSION, build, machine_guarantees, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
 use crate::progress::Progress;
@@ -156,7 +157,7 @@ const SCENARIOS: &[Scenario] = &[
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
     let selected = arguments.parts(SCENARIOS.iter(), |it| it.name)?;
-    let only = arguments.text(SUITE.name).map(machines_check::debian).transpose()?;
+    let only = arguments.text(SUITE.name).map(machine_guarantees::debian).transpose()?;
     let lab = open_lab()?;
     let program = build::chosen(&arguments)?;
     let luggage = Luggage { lab: &lab, program: &program, progress: &progress };

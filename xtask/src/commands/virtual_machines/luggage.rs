@@ -139,7 +139,7 @@ impl Luggage<'_> {
 
     fn repository(&self, debian: Debian, target: &Path, wanted: &[&str]) -> Result<(), Error> {
         let tree = components::ensure_debian(&self.lab.dirs().cache, debian, &mut { self.progress })?;
-        let script = in_tree("xtask/src/commands/whole_machines/distribution.sh");
+        let script = in_tree("xtask/src/commands/virtual_machines/distribution.sh");
         let mut download = Command::new("sh");
         download.arg(script).arg(&tree).arg(debian.suite).arg(target).args(wanted);
         answer(&mut download).map(drop)

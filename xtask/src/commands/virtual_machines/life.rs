@@ -3,12 +3,12 @@
 use dev::machine::{Claim, Machine};
 
 use super::luggage::Item;
+use super::settled::Settled;
 use super::stage::Stage;
 use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, misfortunes, swap};
 use crate::commands::distributions::describe;
 use crate::commands::installation::find_join;
 use crate::commands::test::expect;
-use crate::commands::upgrade_times::settled::Settled;
 use crate::error::Error;
 use crate::fixture::host;
 
