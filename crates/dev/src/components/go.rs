@@ -2,7 +2,7 @@
 //!
 //! Modules are downloaded and verified as the environment configures (GOPROXY, GOSUMDB and so on).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::ComponentsError;
 use super::cache::{Cache, Entry, Key};
 use super::collector;
 use super::compilation::{Compilation, LIST_FORMAT};
-use super::estimate::{Estimate, processors};
+use super::estimate::Estimate;
 use super::files::{self, FileError};
 use super::go_mod::{directory_of, render_go_mod};
 use super::news::Reporter;
@@ -100,8 +100,7 @@ impl Go {
     /// Estimates the time for those of these builds that are not cached.
     pub fn estimate(&self, cache: &Cache, release: &Release, builds: &[&Build]) -> Estimate {
         let missing = builds.iter().filter(|build| !cache.has(&self.entry(release, build)));
-        let times = missing.map(|build| (build.name, Duration::from_secs(build.seconds)));
-        Estimate::new(processors(), times)
+        Estimate(missing.map(|build| (build.name, Duration::from_secs(build.seconds))).collect())
     }
 
     /// Returns the directory with the programs of a build.
@@ -120,7 +119,7 @@ impl Go {
             }
             Ok(())
         });
-        cache.reporter.compiled(build.name);
+        cache.reporter.compiled();
         made
     }
 
@@ -196,9 +195,8 @@ impl Go {
             }
         };
         let listed = answer(go("list").args(["-deps", "-f", LIST_FORMAT]).args(&flags).args(&needed))?;
-        let compilation = Compilation::new(&listed, workspace.log.clone());
-        let names = compilation.names();
-        reporter.compiling(build.name, compilation);
+        let names: HashSet<String> = listed.split_whitespace().map(str::to_owned).collect();
+        reporter.compiling(build.name, Compilation { log: workspace.log.clone(), packages: names.clone() });
         let mut compile = go("build");
         compile.arg("-v");
         if build.purpose != Purpose::Tests {

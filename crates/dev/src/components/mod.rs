@@ -158,7 +158,7 @@ pub fn are_there(cache: &Path, version: &str) -> bool {
         return false;
     };
     news::follow(&mut |_: &str| (), |reporter| {
-        Programs::estimate(&Cache::new(&root, reporter), &go, &release).announcement().is_none()
+        Programs::estimate(&Cache::new(&root, reporter), &go, &release).0.is_empty()
     })
 }
 

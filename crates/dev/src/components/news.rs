@@ -2,10 +2,10 @@
 
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use super::compilation::{Compilation, Stage};
-use super::estimate::{Estimate, in_words};
+use super::compilation::Compilation;
+use super::estimate::{Estimate, processors};
 use crate::progress::Progress;
 
 /// The interval at which the progress line is updated.
@@ -22,7 +22,7 @@ enum News {
     /// A build is being compiled.
     Compiling(&'static str, Compilation),
     /// A build is complete.
-    Compiled(&'static str),
+    Compiled,
 }
 
 /// Sends progress events from any thread.
@@ -46,8 +46,8 @@ impl Reporter {
         self.send(News::Compiling(build, compilation));
     }
 
-    pub fn compiled(&self, build: &'static str) {
-        self.send(News::Compiled(build));
+    pub fn compiled(&self) {
+        self.send(News::Compiled);
     }
 
     fn send(&self, news: News) {
@@ -61,11 +61,17 @@ pub fn follow<T: Send>(progress: &mut dyn Progress, work: impl FnOnce(Reporter) 
     let (sender, news) = mpsc::channel();
     thread::scope(|scope| {
         let work = scope.spawn(|| work(Reporter(sender)));
-        let mut course = Course::begin();
+        let mut last = News::Compiled;
         loop {
             match news.recv_timeout(PROGRESS_INTERVAL) {
-                Ok(news) => course.take(news, progress),
-                Err(RecvTimeoutError::Timeout) => progress.advance(&course.line()),
+                Ok(News::Line(line)) => progress.tell(&line),
+                Ok(News::Ahead(estimate)) => {
+                    if let Some(line) = estimate.announcement(processors()) {
+                        progress.announce(&line);
+                    }
+                }
+                Ok(news) => last = news,
+                Err(RecvTimeoutError::Timeout) => progress.advance(&progress_line(&last)),
                 Err(RecvTimeoutError::Disconnected) => break,
             }
         }
@@ -74,54 +80,21 @@ pub fn follow<T: Send>(progress: &mut dyn Progress, work: impl FnOnce(Reporter) 
     })
 }
 
-/// The overall progress.
-struct Course {
-    estimate: Estimate,
-    begin: Instant,
-    /// The current build, and its packages once they are known.
-    current: Option<(&'static str, Option<Compilation>)>,
-}
-
-impl Course {
-    fn begin() -> Self {
-        Self { estimate: Estimate::new(1, []), begin: Instant::now(), current: None }
-    }
-
-    fn take(&mut self, news: News, progress: &mut dyn Progress) {
-        match news {
-            News::Line(line) => progress.tell(&line),
-            News::Ahead(estimate) => {
-                if let Some(line) = estimate.announcement() {
-                    progress.announce(&line);
-                }
-                *self = Self { estimate, ..Self::begin() };
-            }
-            News::Downloading(build) => self.current = Some((build, None)),
-            News::Compiling(build, compilation) => self.current = Some((build, Some(compilation))),
-            News::Compiled(build) => {
-                let compilation = self.current.take().and_then(|(_, compilation)| compilation);
-                let stage = compilation.map_or(Stage::default(), |compilation| compilation.stage());
-                self.estimate.complete(build, stage);
-            }
+/// The progress line after an event; empty while nothing is being compiled.
+fn progress_line(news: &News) -> String {
+    match news {
+        News::Downloading(build) => format!("{build}: downloading source text"),
+        News::Compiling(build, compilation) => {
+            format!("{build}: {} of {} packages", compilation.started(), compilation.packages.len())
         }
-    }
-
-    /// The progress line; empty while nothing is being compiled.
-    fn line(&self) -> String {
-        let Some((build, compilation)) = &self.current else { return String::new() };
-        let left = |stage| in_words(self.estimate.time_left(build, stage, self.begin.elapsed()));
-        match compilation.as_ref().map(Compilation::stage) {
-            Some(stage) => {
-                format!("{build}: {} of {} packages, {} left", stage.begun, stage.packages, left(stage))
-            }
-            None => format!("{build}: downloading source text, {} left", left(Stage::UNTOUCHED)),
-        }
+        News::Line(_) | News::Ahead(_) | News::Compiled => String::new(),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::components::test_directory::TestDirectory;
 
     #[derive(Default)]
     struct Listener {
@@ -151,7 +124,7 @@ mod tests {
             thread::scope(|scope| {
                 scope.spawn(|| reporter.tell("one".into()));
             });
-            reporter.ahead(Estimate::new(1, [("etcd", Duration::from_secs(120))]));
+            reporter.ahead(Estimate(vec![("etcd", Duration::from_secs(120))]));
             reporter.tell("two".into());
             7
         });
@@ -162,15 +135,11 @@ mod tests {
 
     #[test]
     fn the_moving_line_says_how_far_a_build_is() {
-        let mut course = Course::begin();
-        let mut tell = |news| course.take(news, &mut Listener::default());
-        tell(News::Ahead(Estimate::new(1, [("etcd", Duration::from_secs(120))])));
-        let list = "a 0 true\nb 0 true\n";
-        tell(News::Compiling("etcd", Compilation::new(list, "/nonexistent".into())));
-        assert_eq!(course.line(), "etcd: 0 of 2 packages, about 2 minutes left");
-        course.take(News::Downloading("etcd"), &mut Listener::default());
-        assert_eq!(course.line(), "etcd: downloading source text, about 2 minutes left");
-        course.take(News::Compiled("etcd"), &mut Listener::default());
-        assert_eq!(course.line(), "");
+        let directory = TestDirectory::new();
+        let log = directory.0.join("log");
+        std::fs::write(&log, "go: downloading example.org/tool v1.0.0\nfmt\n").expect("the log");
+        let compilation = Compilation { log, packages: ["fmt", "example.org/tool"].map(String::from).into() };
+        assert_eq!(progress_line(&News::Compiling("etcd", compilation)), "etcd: 1 of 2 packages");
+        assert_eq!(progress_line(&News::Compiled), "");
     }
 }
