@@ -7,7 +7,7 @@ use cluster::artifacts::node::CONTROL_PLANE_LABEL;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use host::diagnostic::Fault;
-use kubeadm::observed::node_object::is_windows;
+use kubeadm::observed::node_object::{is_ready, is_windows};
 use serde_json::{Value, json};
 
 use crate::{ConformanceError, NAME};
@@ -90,14 +90,6 @@ fn fault(message: impl Into<String>) -> Fault {
     Fault { place: None, message: message.into(), suggestion: None }
 }
 
-fn has_condition(object: &Value, kind: &str) -> bool {
-    let conditions = object.pointer("/status/conditions").and_then(Value::as_array);
-    conditions
-        .into_iter()
-        .flatten()
-        .any(|condition| condition["type"] == kind && condition["status"] == "True")
-}
-
 fn taints(node: &Value) -> impl Iterator<Item = &Value> {
     let taints = node.pointer("/spec/taints").and_then(Value::as_array);
     taints.into_iter().flatten().filter(|taint| taint["effect"] != "PreferNoSchedule")
@@ -118,7 +110,7 @@ fn describe(node: &Value, system: NodeSystem) -> Node {
 /// The reason why upstream's tests would wait for a node instead of starting, or would fail on it.
 fn blocked(node: &Value, system: NodeSystem) -> Option<Fault> {
     let name = text(node, "/metadata/name");
-    if !has_condition(node, "Ready") {
+    if !is_ready(node) {
         return Some(fault(format!("node {name} is not Ready")));
     }
     if node.pointer("/spec/unschedulable") == Some(&Value::Bool(true)) {
@@ -143,8 +135,7 @@ fn unready(pod: &Value) -> Option<Fault> {
     let is_done = text(pod, "/status/phase") == "Succeeded";
     let is_going = pod.pointer("/metadata/deletionTimestamp").is_some();
     let name = text(pod, "/metadata/name");
-    (!is_done && !is_going && !has_condition(pod, "Ready"))
-        .then(|| fault(format!("Pod {KUBE_SYSTEM}/{name} is not Ready")))
+    (!is_done && !is_going && !is_ready(pod)).then(|| fault(format!("Pod {KUBE_SYSTEM}/{name} is not Ready")))
 }
 
 /// Starts a container of each image on each node, and queries the cluster DNS from there.

@@ -12,6 +12,7 @@ use host::Observe;
 use kubeadm::Context;
 use kubeadm::certs::stored::load_kubeconfig;
 use kubeadm::observed::certificates::files::load_chain;
+use kubeadm::observed::node_object::is_ready;
 use pki::{Certificate, ExtendedUsage};
 use serde_json::Value;
 
@@ -145,15 +146,13 @@ async fn member(context: Context<'_>, node: &str) -> Result<String, HardWayError
 }
 
 fn readiness(node: &str, found: &Value) -> String {
-    let conditions = found.pointer("/status/conditions").and_then(Value::as_array);
-    let ready = conditions.into_iter().flatten().find(|condition| condition["type"] == "Ready");
-    match ready {
-        Some(ready) if ready["status"] == "True" => format!("node {node} is Ready"),
-        _ => format!(
-            "node {node} has registered. It is NotReady until it has a network plugin: kubewright network apply, on a \
-             control-plane node"
-        ),
+    if is_ready(found) {
+        return format!("node {node} is Ready");
     }
+    format!(
+        "node {node} has registered. It is NotReady until it has a network plugin: kubewright network apply, on a \
+         control-plane node"
+    )
 }
 
 /// Checks that the kubelet refuses anonymous requests. The node's own certificate authenticates, but has no

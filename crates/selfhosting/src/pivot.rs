@@ -20,7 +20,7 @@ use kubeadm::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use kubeadm::context::event::Item;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::manifest::Manifest;
-use kubeadm::observed::node_object::{condition, internal_addresses, is_control_plane};
+use kubeadm::observed::node_object::{condition, internal_addresses, is_control_plane, is_ready};
 use kubeadm::observed::self_hosted::{self, sharing};
 use kubeadm::observed::this_node;
 use kubeadm::situation::{Operation, Permit};
@@ -346,7 +346,7 @@ async fn ready(site: &Site<'_>, component: Component, limit: Duration) -> Result
         let found = site.twins(component, Some(&site.node)).await;
         let reason = match found {
             Ok(pods) => match pods.into_iter().find(|pod| pod["metadata"]["deletionTimestamp"].is_null()) {
-                Some(pod) if condition(&pod, "Ready").is_some_and(|ready| ready["status"] == "True") => {
+                Some(pod) if is_ready(&pod) => {
                     match runtime.containers().await {
                         Ok(containers) if runs(&pod, component, &containers) => return Ok(pod),
                         Ok(_) => "the container that it names does not run on this node".into(),

@@ -6,7 +6,7 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::{ApiError, Client, Connection, ObjectPath};
 use kubeadm::Context;
-use kubeadm::observed::node_object::{condition, is_control_plane};
+use kubeadm::observed::node_object::{is_control_plane, is_ready};
 use serde_json::Value;
 
 use super::{ORDER, SelfHostingError};
@@ -57,7 +57,7 @@ fn runs(pods: &[Value], node: &str, component: Component) -> Runs {
             pod["spec"]["nodeName"] == node
                 && pod["metadata"]["labels"]["component"] == component.name()
                 && pod["metadata"]["ownerReferences"][0]["kind"] == owner
-                && condition(pod, "Ready").is_some_and(|ready| ready["status"] == "True")
+                && is_ready(pod)
         })
     };
     match (is_there("Node"), is_there("DaemonSet")) {

@@ -8,7 +8,7 @@ use cluster::kube::{ApiError, Client, ObjectPath};
 use kubeadm::Context;
 use kubeadm::observed::etcd::status::{ClusterStatus, MemberStatus, status};
 use kubeadm::observed::node_object::{
-    condition, internal_addresses, is_control_plane, is_mirror, is_of_control_plane, is_ready, is_windows,
+    internal_addresses, is_control_plane, is_mirror, is_of_control_plane, is_ready, is_windows,
 };
 use serde_json::Value;
 use tokio::time::timeout;
@@ -93,8 +93,7 @@ fn node(object: &Value) -> Node {
 fn part(pod: &Value, nodes: &[Node]) -> Part {
     let name = pod["spec"]["nodeName"].as_str().unwrap_or_default();
     let node = nodes.iter().find(|node| node.name == name);
-    let is_healthy = condition(pod, "Ready").is_some_and(|ready| ready["status"] == "True");
-    Part { name: name.to_owned(), zone: node.and_then(|node| node.zone.clone()), is_healthy }
+    Part { name: name.to_owned(), zone: node.and_then(|node| node.zone.clone()), is_healthy: is_ready(pod) }
 }
 
 /// The voting etcd members. A member that is not on a node of the cluster has no known zone.

@@ -4,9 +4,9 @@ use cluster::artifacts::node::{CONTROL_PLANE_LABEL, UNINITIALIZED_TAINT};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-/// Whether the Node's `Ready` condition is true.
-pub fn is_ready(node: &Value) -> bool {
-    condition(node, "Ready").is_some_and(|ready| ready["status"] == "True")
+/// Whether the `Ready` condition of a Node or a Pod is true.
+pub fn is_ready(object: &Value) -> bool {
+    condition(object, "Ready").is_some_and(|ready| ready["status"] == "True")
 }
 
 /// A status condition of a Node, a Pod or any other object.

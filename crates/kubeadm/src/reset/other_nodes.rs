@@ -18,6 +18,7 @@ use super::facts::EtcdData;
 use crate::Context;
 use crate::actions::etcd::member_host::database_in;
 use crate::observed::api_servers;
+use crate::observed::node_object::condition;
 use crate::observed::this_node::{self, KUBELET_CLIENT_CERTIFICATE};
 use crate::situation::{SERVER_TIMEOUT, administrator, responding_server};
 
@@ -134,8 +135,7 @@ fn nodes() -> Result<ObjectPath, ApiError> {
 /// Whether the Node's host was reset, and no kubelet has reported since.
 fn is_reset(node: &Value) -> bool {
     let time = |value: &Value| value.as_str()?.parse::<Timestamp>().ok();
-    let mut conditions = node["status"]["conditions"].as_array().into_iter().flatten();
-    let reported = conditions.find(|it| it["type"] == "Ready").and_then(|it| time(&it["lastHeartbeatTime"]));
+    let reported = condition(node, "Ready").and_then(|it| time(&it["lastHeartbeatTime"]));
     time(&node["metadata"]["annotations"][RESET_ANNOTATION]).is_some_and(|reset| Some(reset) >= reported)
 }
 

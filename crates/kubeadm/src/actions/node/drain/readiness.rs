@@ -59,9 +59,7 @@ pub(crate) async fn wait_until_ready(
 
 /// Whether the node is Ready with a heartbeat since `started`. API timestamps have whole seconds.
 fn is_ready_since(node: &Value, started: Timestamp) -> bool {
-    let conditions = node.pointer("/status/conditions").and_then(Value::as_array);
-    let ready = conditions.into_iter().flatten().find(|condition| condition["type"] == "Ready");
-    ready.is_some_and(|ready| {
+    condition(node, "Ready").is_some_and(|ready| {
         let said: Option<Timestamp> = ready["lastHeartbeatTime"].as_str().and_then(|time| time.parse().ok());
         ready["status"] == "True" && said.is_some_and(|said| said.as_second() >= started.as_second())
     })
