@@ -1,7 +1,7 @@
 //! Facts about a host, as plain data.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
@@ -61,6 +61,14 @@ pub struct Mount {
     pub kind: String,
     /// Device or source.
     pub source: String,
+}
+
+impl Mount {
+    /// The mount that has a path without links. Of several mounts at one mount point, the last hides the others.
+    pub fn containing<'m>(mounts: &'m [Self], path: &Path) -> Option<&'m Self> {
+        let above = mounts.iter().filter(|mount| path.starts_with(&mount.target));
+        above.max_by_key(|mount| mount.target.as_os_str().len())
+    }
 }
 
 /// The architecture of this program, by the name that Go and Kubernetes use.

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use host::facts::Mount;
 use host::{Code, Explain, HostError, Observe};
 use thiserror::Error;
 
@@ -80,14 +81,13 @@ pub fn require(
 
 /// Whether what is written to one directory takes room from the other. Neither need exist yet.
 pub fn share_file_system(host: &dyn Observe, one: &Path, other: &Path) -> Result<bool, HostError> {
-    let (one, other) = (mount_of(host, &existing(host, one)?)?, mount_of(host, &existing(host, other)?)?);
     let mounts = host.mounts()?;
+    let one = Mount::containing(&mounts, &existing(host, one)?);
+    let other = Mount::containing(&mounts, &existing(host, other)?);
     // A device can be mounted several times. Other sources, such as `tmpfs`, name no file system.
-    let device = |target: &Option<PathBuf>| {
-        let mount = mounts.iter().rfind(|mount| Some(&mount.target) == target.as_ref())?;
-        mount.source.starts_with("/dev/").then_some(&mount.source)
-    };
-    Ok(one == other || device(&one).is_some_and(|own| device(&other) == Some(own)))
+    let is_same_device =
+        |(one, other): (&Mount, &Mount)| one.source.starts_with("/dev/") && one.source == other.source;
+    Ok(one == other || one.zip(other).is_some_and(is_same_device))
 }
 
 /// The directory itself, or its nearest ancestor that exists.
@@ -98,8 +98,7 @@ pub fn existing(host: &dyn Observe, directory: &Path) -> Result<PathBuf, HostErr
 
 /// The mount point of the file system that has a path without links.
 pub fn mount_of(host: &dyn Observe, path: &Path) -> Result<Option<PathBuf>, HostError> {
-    let mounts = host.mounts()?.into_iter().map(|mount| mount.target);
-    Ok(mounts.filter(|target| path.starts_with(target)).max_by_key(|target| target.as_os_str().len()))
+    Ok(Mount::containing(&host.mounts()?, path).map(|mount| mount.target.clone()))
 }
 
 #[cfg(test)]

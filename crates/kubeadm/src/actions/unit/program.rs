@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use cluster::artifacts::layout::SELINUX_ENFORCE;
 use cluster::artifacts::layout::THIS_PROGRAM;
 use host::action::Action;
+use host::facts::Mount;
 use host::files::FileSpec;
 use host::{FileKind, Host, HostError, KeepTop, Observe};
 
@@ -81,10 +82,9 @@ pub(super) fn stays(host: &dyn Observe, program: &Path) -> Result<bool, HostErro
 
 fn is_installed(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
     let mounts = host.mounts()?;
-    let above = mounts.iter().map(|mount| &mount.target).filter(|target| program.starts_with(target));
-    let mount = above.max_by_key(|target| target.components().count());
     let stays = INSTALLED.iter().any(|place| program.starts_with(place))
-        && mount.is_none_or(|mount| MOUNTS.iter().any(|usual| mount == Path::new(usual)));
+        && Mount::containing(&mounts, program)
+            .is_none_or(|mount| MOUNTS.iter().any(|usual| mount.target == Path::new(usual)));
     let is_confined = host.exists(Path::new(SELINUX_ENFORCE))
         && !program.parent().is_some_and(|it| UNCONFINED.iter().any(|name| it.ends_with(name)));
     // systemd rejects a program path with quotes, backslashes or line breaks.

@@ -39,9 +39,8 @@ fn places(look: &Look<'_>) -> [PathBuf; 5] {
 
 /// The device and the mount point of the file system that has a path without links.
 fn file_system<'m>(mounts: &'m [Mount], path: &Path) -> (&'m str, &'m Path) {
-    let above = mounts.iter().filter(|mount| path.starts_with(&mount.target));
-    let nearest = above.max_by_key(|mount| mount.target.as_os_str().len());
-    nearest.map_or(("", Path::new("/")), |mount| (mount.source.as_str(), mount.target.as_path()))
+    Mount::containing(mounts, path)
+        .map_or(("", Path::new("/")), |mount| (mount.source.as_str(), mount.target.as_path()))
 }
 
 fn full_disk(look: &Look<'_>) -> Vec<Fault> {
