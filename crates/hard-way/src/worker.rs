@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use cluster::api::defaults::SYSTEMD_RESOLVED;
 use cluster::api::dns_name::is_valid_subdomain;
 use cluster::api::ip::{Subnet, parse_ip};
-use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, RESOLVER};
 use host::Observe;
 use host::service::ServiceManager;
 use kubeadm::actions::bundled::Pin;
 pub(super) use kubeadm::actions::bundled::error::OF_HARD_WAY as KUBELET_KUBECONFIG;
 use kubeadm::config::load;
+use kubeadm::observed::node_files::kubeconfig;
 use kubeadm::{Context, Event};
 use serde_json::{Map, Value};
 
@@ -130,10 +130,7 @@ fn range_of_nodes(kube_proxy: &Map<String, Value>, address: IpAddr) -> Option<&s
 }
 
 fn server_of_administrator(host: &dyn Observe) -> Option<String> {
-    let text = host.read_text(Path::new(ADMIN_KUBECONFIG)).ok()??;
-    let kubeconfig = Kubeconfig::parse(&text).ok()?;
-    let (_, cluster) = kubeconfig.current_cluster()?;
-    Some(cluster.server().to_owned())
+    kubeconfig(host, ADMIN_KUBECONFIG)?.current_server().map(str::to_owned)
 }
 
 /// The user's fields for the kubelet and for kube-proxy.

@@ -120,8 +120,7 @@ impl ClusterRecords {
     pub fn own_endpoint(&self, host: &dyn Observe, node: &str) -> Option<ApiEndpoint> {
         let own = own_addresses(&host.network().unwrap_or_default());
         let in_kubeconfig = |path: &str| {
-            let server =
-                kubeconfig(host, path)?.current_cluster()?.1.server().strip_prefix("https://")?.to_owned();
+            let server = kubeconfig(host, path)?.current_server()?.strip_prefix("https://")?.to_owned();
             let (advertise_address, port) = parse_host_port(&server).ok()?;
             let is_own = advertise_address
                 .parse()

@@ -190,8 +190,7 @@ pub fn prepare_kube_proxy(host: &dyn Host, container: &Container<'_>) -> Result<
 fn server(host: &dyn Host) -> Result<String, StartError> {
     let text = host.read_text(Path::new(KUBELET_KUBECONFIG))?.unwrap_or_default();
     let kubeconfig = Kubeconfig::parse(&text).ok();
-    let server =
-        kubeconfig.as_ref().and_then(Kubeconfig::current_cluster).map(|(_, cluster)| cluster.server());
+    let server = kubeconfig.as_ref().and_then(Kubeconfig::current_server);
     server.filter(|server| !server.is_empty()).map(str::to_owned).ok_or(StartError::NoServer)
 }
 

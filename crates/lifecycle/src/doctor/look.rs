@@ -5,7 +5,6 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
 use cluster::artifacts::etcd_overrides::{EtcdOverrides, LIVEZ};
-use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_CONFIG, KUBELET_KUBECONFIG, MANIFESTS_DIR};
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
@@ -22,7 +21,7 @@ use kubeadm::observed::evidence::{self, LastWords};
 use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::manifest::Manifest;
-use kubeadm::observed::node_files::Reader;
+use kubeadm::observed::node_files::{self, Reader};
 use kubeadm::observed::this_node;
 use pki::{Certificate, Validity};
 use serde_json::Value;
@@ -381,9 +380,7 @@ fn host_name(host: &dyn Observe) -> String {
 }
 
 async fn endpoint_complaint(host: &dyn Observe) -> Option<(String, Complaint)> {
-    let text = host.read(KUBELET_KUBECONFIG.as_ref()).ok()??;
-    let kubeconfig = Kubeconfig::parse(&String::from_utf8_lossy(&text)).ok()?;
-    let server = kubeconfig.current_cluster()?.1.server().to_owned();
+    let server = node_files::kubeconfig(host, KUBELET_KUBECONFIG)?.current_server()?.to_owned();
     let target = HealthTarget { name: Component::KubeApiServer.name(), server, path: LIVEZ.into() };
     let complaint = Complaint::of(health::complaint(&target)).await?;
     Some((target.server, complaint))

@@ -17,6 +17,5 @@ pub(crate) fn reaches(context: Context<'_>) -> Option<String> {
 
 /// The `host:port` of the current cluster in a kubeconfig.
 pub(super) fn server(kubeconfig: &Kubeconfig) -> Option<String> {
-    let (_, cluster) = kubeconfig.current_cluster()?;
-    cluster.server().strip_prefix("https://").map(str::to_owned)
+    kubeconfig.current_server()?.strip_prefix("https://").map(str::to_owned)
 }

@@ -110,6 +110,11 @@ impl Kubeconfig {
         self.clusters.get_key_value(name).map(|(name, cluster)| (name.as_str(), cluster))
     }
 
+    /// The URL of the server of [`Self::current_cluster`].
+    pub fn current_server(&self) -> Option<&str> {
+        Some(self.current_cluster()?.1.server())
+    }
+
     /// The user of the current context.
     pub fn current_user(&self) -> Option<&User> {
         self.users.get(self.contexts.get(&self.current_context)?.user())

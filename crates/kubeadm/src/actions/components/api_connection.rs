@@ -126,7 +126,7 @@ fn working_server(host: &dyn Observe, manifest: &Manifest) -> Result<Option<Stri
 }
 
 fn server_in(kubeconfig: &str) -> Option<String> {
-    Some(Kubeconfig::parse(kubeconfig).ok()?.current_cluster()?.1.server().to_owned())
+    Some(Kubeconfig::parse(kubeconfig).ok()?.current_server()?.to_owned())
 }
 
 /// The text of a file; empty if there is none.

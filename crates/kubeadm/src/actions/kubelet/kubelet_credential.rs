@@ -38,8 +38,7 @@ pub(crate) fn use_local_server(
     let Some(text) = host.read_text(path)? else { return Ok(false) };
     let bad = |reason: String| ChangeError::Content { path: path.into(), reason };
     let mut kubelet = Kubeconfig::parse(&text).map_err(|e| bad(e.to_string()))?;
-    let is_meant = kubelet.current_cluster().is_some_and(|(_, cluster)| cluster.server() == from);
-    if !is_meant || from == local_url(local) {
+    if kubelet.current_server() != Some(from) || from == local_url(local) {
         return Ok(false);
     }
     kubelet.point_to(local);

@@ -303,7 +303,7 @@ pub(super) fn restore_authority(look: &Look<'_>, path: &Path) -> Step {
 
 /// The `host:port` of a kubeconfig's server.
 fn server(kubeconfig: &Kubeconfig) -> Option<String> {
-    let url = kubeconfig.current_cluster()?.1.server();
+    let url = kubeconfig.current_server()?;
     Some(url.split_once("://")?.1.trim_end_matches('/').to_owned())
 }
 

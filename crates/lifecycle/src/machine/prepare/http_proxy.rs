@@ -197,10 +197,10 @@ pub(super) fn warning_of_variable(context: Context<'_>) -> Result<Option<String>
 /// What this node knows of its cluster without asking it: the endpoint, the domain, and the beginning of the Service range, which has
 /// the Services of DNS and of the API server. Network plugins inherit containerd's proxy, and ask that Service.
 pub fn own_cluster(host: &dyn Observe) -> Result<Vec<String>, HostError> {
-    let kubeconfig = host.read(Path::new(KUBELET_KUBECONFIG))?.map(Secret::new);
+    let kubeconfig = host.read_lossy(Path::new(KUBELET_KUBECONFIG))?.map(Secret::new);
     let endpoint = kubeconfig.and_then(|text| {
-        let kubeconfig = Kubeconfig::parse(&String::from_utf8_lossy(text.expose())).ok()?;
-        let authority = kubeconfig.current_cluster()?.1.server().split('/').nth(2)?.to_owned();
+        let kubeconfig = Kubeconfig::parse(text.expose()).ok()?;
+        let authority = kubeconfig.current_server()?.split('/').nth(2)?.to_owned();
         Some(parse_host_port(&authority).ok()?.0)
     });
     let KubeletSettings { cluster_dns, cluster_domain, .. } = KubeletSettings::observe(host);
