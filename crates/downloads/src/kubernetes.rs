@@ -55,7 +55,7 @@ pub async fn fetch_program(
     }
     // The digest distinguishes a corrupted file from an unsigned one. On its own it proves nothing.
     let published = source.read(&format!("{url}.sha256"), LARGEST_TEXT).await?;
-    let published = String::from_utf8_lossy(&published).to_lowercase();
+    let published = host::text::lossy(&published).to_lowercase();
     let sha256 = published.split_whitespace().next().unwrap_or_default();
     let wanted = FileRequest {
         what: name,
@@ -126,7 +126,7 @@ async fn is_of_release(path: &Path, (name, version): (&str, &str)) -> Result<boo
 pub async fn newest_patch(source: &Source<'_>, minor: &str) -> Result<String, DownloadError> {
     let url = source.mirrors.place(&format!("{SERVER}/stable-{minor}.txt"));
     let text = source.read(&url, LARGEST_TEXT).await?;
-    let named = String::from_utf8_lossy(&text).trim().to_owned();
+    let named = host::text::lossy(&text).trim().to_owned();
     match newer(minor, &named) {
         Some(known) => Err(DownloadError::Outdated { url, named, known: format!("v{known}") }),
         None => Ok(named),

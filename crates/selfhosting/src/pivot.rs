@@ -176,12 +176,11 @@ fn keep(context: Context<'_>, present: &[(Component, Vec<u8>)], how: Keep) -> Re
     let host = context.host;
     for (component, text) in present {
         let path = self_hosted::kept(context, *component);
-        let kept =
-            host.read(&path)?.and_then(|kept| Manifest::parse(&String::from_utf8_lossy(&kept), *component));
+        let kept = host.read(&path)?.and_then(|kept| Manifest::parse(&host::text::lossy(&kept), *component));
         if kept.is_some_and(|kept| sharing(*component, kept).as_bytes() == text) {
             continue;
         }
-        let manifest = Manifest::parse(&String::from_utf8_lossy(text), *component);
+        let manifest = Manifest::parse(&host::text::lossy(text), *component);
         let manifest = manifest.filter(|manifest| manifest.image().is_some());
         let manifest =
             manifest.ok_or_else(|| SelfHostingError::Manifest { path: component.manifest().into() })?;
@@ -346,13 +345,11 @@ async fn ready(site: &Site<'_>, component: Component, limit: Duration) -> Result
         let found = site.twins(component, Some(&site.node)).await;
         let reason = match found {
             Ok(pods) => match pods.into_iter().find(|pod| pod["metadata"]["deletionTimestamp"].is_null()) {
-                Some(pod) if is_ready(&pod) => {
-                    match runtime.containers().await {
-                        Ok(containers) if runs(&pod, component, &containers) => return Ok(pod),
-                        Ok(_) => "the container that it names does not run on this node".into(),
-                        Err(e) => e.to_string(),
-                    }
-                }
+                Some(pod) if is_ready(&pod) => match runtime.containers().await {
+                    Ok(containers) if runs(&pod, component, &containers) => return Ok(pod),
+                    Ok(_) => "the container that it names does not run on this node".into(),
+                    Err(e) => e.to_string(),
+                },
                 Some(pod) => waiting(&pod),
                 None => "no Pod was created for this node".into(),
             },

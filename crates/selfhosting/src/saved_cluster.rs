@@ -19,7 +19,7 @@ pub(super) fn pins(context: Context<'_>) -> PathBuf {
 fn authorities(context: Context<'_>) -> Result<Vec<Certificate>, HostError> {
     let component = Component::KubeApiServer;
     let Some(kept) = context.host.read(&kept(context, component))? else { return Ok(Vec::new()) };
-    let manifest = Manifest::parse(&String::from_utf8_lossy(&kept), component);
+    let manifest = Manifest::parse(&host::text::lossy(&kept), component);
     let Some(path) = manifest.as_ref().and_then(|manifest| manifest.argument("client-ca-file")) else {
         return Ok(Vec::new());
     };
@@ -40,6 +40,6 @@ pub(super) fn note_cluster(context: Context<'_>) -> Result<(), HostError> {
 pub(super) fn is_of_this_cluster(context: Context<'_>) -> Result<bool, HostError> {
     let noted = context.host.read(&pins(context))?.unwrap_or_default();
     let noted: Vec<PublicKeyPin> =
-        String::from_utf8_lossy(&noted).lines().filter_map(|pin| pin.parse().ok()).collect();
+        host::text::lossy(&noted).lines().filter_map(|pin| pin.parse().ok()).collect();
     Ok(noted.is_empty() || PublicKeyPin::check_any(&noted, &authorities(context)?).is_ok())
 }

@@ -42,7 +42,7 @@ impl<'a> Site<'a> {
         let component = Component::KubeApiServer;
         let path = self_hosted::kept(context, component);
         let kept = host.read(&path)?.ok_or(SelfHostingError::NotSelfHosted)?;
-        let pod = yaml::parse(&String::from_utf8_lossy(&kept)).map(|document| document.root.to_json());
+        let pod = yaml::parse(&host::text::lossy(&kept)).map(|document| document.root.to_json());
         let unusable = || SelfHostingError::Manifest { path: path.clone() };
         let pod = pod.map_err(|_| unusable())?;
         let address = server(&pod).ok_or_else(unusable)?.advertise_address;
@@ -132,7 +132,7 @@ impl<'a> Site<'a> {
 pub(super) fn manifest(context: Context<'_>, component: Component) -> Result<Manifest, SelfHostingError> {
     let path = self_hosted::kept(context, component);
     let kept = context.host.read(&path)?.ok_or(SelfHostingError::NotSelfHosted)?;
-    Manifest::parse(&String::from_utf8_lossy(&kept), component).ok_or(SelfHostingError::Manifest { path })
+    Manifest::parse(&host::text::lossy(&kept), component).ok_or(SelfHostingError::Manifest { path })
 }
 
 /// Whether a component has a manifest in the kubelet's manifest directory.

@@ -281,7 +281,7 @@ fn replacements<'a>(
             context.tell(Notice::from(UpgradeNotice::EtcdStays { desired, current }).into());
             continue;
         }
-        if !say_the_same(&String::from_utf8_lossy(&old), new) {
+        if !say_the_same(&host::text::lossy(&old), new) {
             found.push(Replacement { user, component, path, old, new });
         }
     }

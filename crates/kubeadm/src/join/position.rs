@@ -129,7 +129,7 @@ fn is_pinned(config: &JoinConfiguration, authority: &[Certificate]) -> bool {
 }
 
 fn trusts(kubeconfig: &[u8], authority: &[Certificate]) -> bool {
-    let parsed = Kubeconfig::parse(&String::from_utf8_lossy(kubeconfig)).ok();
+    let parsed = Kubeconfig::parse(&host::text::lossy(kubeconfig)).ok();
     let trusted = parsed.as_ref().and_then(Kubeconfig::current_cluster).map(|(_, cluster)| cluster.ca_data());
     Certificate::parse_all_pem(&trusted.unwrap_or_default()).is_ok_and(|trusted| trusted == authority)
 }

@@ -93,7 +93,7 @@ pub fn flags<'a>(host: &'a dyn Observe, service: &'a KubeletService) -> impl Fn(
 }
 
 fn text_of(host: &dyn Observe, path: &Path) -> String {
-    String::from_utf8_lossy(&host.read(path).ok().flatten().unwrap_or_default()).into_owned()
+    host.read_lossy(path).ok().flatten().unwrap_or_default()
 }
 
 /// The name servers of Pods, from the value of `--cluster-dns` or else from the kubelet's configuration.

@@ -49,10 +49,7 @@ pub fn kept(context: Context<'_>, component: Component) -> PathBuf {
 /// The manifest of a component's static Pod, even if the control plane is self-hosted now.
 pub fn static_manifest(context: Context<'_>, component: Component) -> Option<Manifest> {
     let saved = || {
-        Manifest::parse(
-            &String::from_utf8_lossy(&context.host.read(&kept(context, component)).ok()??),
-            component,
-        )
+        Manifest::parse(&host::text::lossy(&context.host.read(&kept(context, component)).ok()??), component)
     };
     Manifest::read(context.host, component).ok()?.or_else(saved)
 }
@@ -78,7 +75,7 @@ pub fn is_in_force(context: Context<'_>) -> Result<bool, HostError> {
     let Some(kept) = host.read(&kept(context, component))? else { return Ok(false) };
     let Some(present) = host.read(Path::new(&component.manifest()))? else { return Ok(true) };
     // Compare the manifests, because the host may have joined another cluster since.
-    let kept = Manifest::parse(&String::from_utf8_lossy(&kept), component);
+    let kept = Manifest::parse(&host::text::lossy(&kept), component);
     Ok(kept.is_some_and(|kept| sharing(component, kept).as_bytes() == present))
 }
 

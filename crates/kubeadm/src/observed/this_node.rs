@@ -108,8 +108,8 @@ fn certificate_name(host: &dyn Observe) -> Option<String> {
 
 /// The container runtime's socket: the configured one, or else the detected one. `node` is the Node object.
 pub(crate) fn cri_socket(context: Context<'_>, name: &str, node: &Value) -> String {
-    if let Ok(Some(bytes)) = context.host.read(Path::new(KUBELET_INSTANCE_CONFIG)) {
-        let document = yaml::parse(&String::from_utf8_lossy(&bytes)).ok();
+    if let Ok(Some(text)) = context.host.read_lossy(Path::new(KUBELET_INSTANCE_CONFIG)) {
+        let document = yaml::parse(&text).ok();
         let socket = document.as_ref().and_then(|it| it.root.at("containerRuntimeEndpoint")?.as_str());
         return socket.unwrap_or_default().to_owned();
     }
@@ -184,8 +184,7 @@ impl ThisNode {
 
 /// The advertised endpoint in the manifest of this node's API server.
 pub fn api_server_endpoint(host: &dyn Observe) -> Option<ApiEndpoint> {
-    let manifest = host.read(Path::new(&Component::KubeApiServer.manifest())).ok().flatten()?;
-    annotated(&String::from_utf8_lossy(&manifest))
+    annotated(&host.read_lossy(Path::new(&Component::KubeApiServer.manifest())).ok()??)
 }
 
 fn annotated(manifest: &str) -> Option<ApiEndpoint> {

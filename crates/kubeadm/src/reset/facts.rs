@@ -167,7 +167,7 @@ fn etcd_data(
         // Another phase may have removed the manifest before.
         return Ok(EtcdData::Guessed(ETCD_DATA_DIR.into()));
     };
-    let Ok(pod) = yaml::parse(&String::from_utf8_lossy(&manifest)) else { return Ok(EtcdData::Unknown) };
+    let Ok(pod) = yaml::parse(&host::text::lossy(&manifest)) else { return Ok(EtcdData::Unknown) };
     let pod = pod.root.to_json();
     let volumes = pod.pointer("/spec/volumes").and_then(Value::as_array);
     let data = volumes.into_iter().flatten().find(|volume| volume["name"] == "etcd-data");

@@ -163,10 +163,12 @@ impl Feature {
                 api_server().is_some_and(mounts)
             }
             Self::KubeletServing => {
-                let text =
-                    host.read(&KubeletService::observe(host).config()).ok().flatten().unwrap_or_default();
-                yaml::parse(&String::from_utf8_lossy(&text))
-                    .is_ok_and(|it| it.root.to_json()[names::SERVER_TLS_BOOTSTRAP] == true)
+                let text = host
+                    .read_lossy(&KubeletService::observe(host).config())
+                    .ok()
+                    .flatten()
+                    .unwrap_or_default();
+                yaml::parse(&text).is_ok_and(|it| it.root.to_json()[names::SERVER_TLS_BOOTSTRAP] == true)
             }
             Self::Renewal | Self::Snapshots | Self::Backups => {
                 let mut timers = owned.timers.iter().chain(owned.lasting_timers);

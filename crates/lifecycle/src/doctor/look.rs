@@ -371,7 +371,7 @@ impl<'a> Look<'a> {
 
     /// A file's text, if it exists and can be read.
     pub fn text(&self, path: impl AsRef<Path>) -> Option<String> {
-        Some(String::from_utf8_lossy(&self.read(path)?).into_owned())
+        Some(host::text::lossy(&self.read(path)?))
     }
 }
 
@@ -393,7 +393,7 @@ async fn discovery_refusal(
 ) -> Result<Option<AnonymousRefusal>, String> {
     let text =
         host.read(kubeconfig).map_err(|e| Diagnostic::of(&e).one_line())?.ok_or("the kubeconfig is gone")?;
-    timeout(patience, observe_discovery(&String::from_utf8_lossy(&text)))
+    timeout(patience, observe_discovery(&host::text::lossy(&text)))
         .await
         .map_err(|_| "the API server is slow")?
 }

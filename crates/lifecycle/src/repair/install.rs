@@ -126,7 +126,7 @@ impl RepairPlan {
         let planned = self.files.iter().find(|it| it.lost.role == FileRole::Manifest(*component));
         let manifest = match planned {
             Some(planned) => {
-                Manifest::parse(&String::from_utf8_lossy(planned.recovered.content.expose()), *component)
+                Manifest::parse(&host::text::lossy(planned.recovered.content.expose()), *component)
             }
             None => Manifest::read(context.host, *component).unwrap_or_default(),
         }?;

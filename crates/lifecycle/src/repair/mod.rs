@@ -147,7 +147,7 @@ async fn add_other_node(
     {
         let server = source.endpoint().map(|endpoint| cluster::api::endpoint::local_url(&endpoint));
         let connection = Connection { server: server.as_deref(), ..Connection::default() };
-        if let Ok(client) = Client::from_kubeconfig(&String::from_utf8_lossy(kubeconfig), &connection).await {
+        if let Ok(client) = Client::from_kubeconfig(&host::text::lossy(kubeconfig), &connection).await {
             evidence.records.ask(&client).await;
         }
     }

@@ -149,7 +149,7 @@ impl NodeShape {
             FileRole::KubeletInstanceConfig if files.is_read(Path::new(KUBELET_FLAGS_ENV)) => {
                 // Older releases name the container runtime in a flag instead.
                 let flags = host.read(Path::new(KUBELET_FLAGS_ENV)).unwrap_or_default().unwrap_or_default();
-                let flags = KubeletFlags::parse(&String::from_utf8_lossy(&flags));
+                let flags = KubeletFlags::parse(&host::text::lossy(&flags));
                 let config = document(host, &self.layout.kubelet.config());
                 config["containerRuntimeEndpoint"].as_str().is_some_and(|it| !it.is_empty())
                     && flags.is_some_and(|flags| flags.value("container-runtime-endpoint").is_none())

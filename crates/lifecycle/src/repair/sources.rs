@@ -103,7 +103,7 @@ impl FileSource {
             let component =
                 Component::ALL.into_iter().find(|it| restored::manifest(context, *it) == kept.path);
             if kept.path == restored::saved_configuration(context) {
-                source.stored = parse_stored(&String::from_utf8_lossy(content.expose()));
+                source.stored = parse_stored(&host::text::lossy(content.expose()));
             } else if kept.path == Path::new(NODE_LINKS) {
                 source.links = serde_json::from_slice(content.expose()).unwrap_or_default();
             } else if let Some(component) = component {
@@ -152,12 +152,12 @@ impl FileSource {
     }
 
     pub fn manifest(&self, component: Component) -> Option<Manifest> {
-        Manifest::parse(&String::from_utf8_lossy(self.content(component.manifest())?), component)
+        Manifest::parse(&host::text::lossy(self.content(component.manifest())?), component)
             .filter(|it| it.image().is_some())
     }
 
     pub fn kubeconfig(&self, path: impl AsRef<Path>) -> Option<Kubeconfig> {
-        Kubeconfig::parse(&String::from_utf8_lossy(self.content(path)?)).ok()
+        Kubeconfig::parse(&host::text::lossy(self.content(path)?)).ok()
     }
 
     /// The address of the API server on the node that had these files.

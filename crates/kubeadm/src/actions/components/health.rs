@@ -92,7 +92,7 @@ pub fn target(
         },
     })?;
     let bad = |reason: String| ChangeError::Content { path: path.clone(), reason };
-    let document = yaml::parse(&String::from_utf8_lossy(&bytes)).map_err(|e| bad(e.to_string()))?;
+    let document = yaml::parse(&host::text::lossy(&bytes)).map_err(|e| bad(e.to_string()))?;
     let pod = document.root.to_json();
     match ENDPOINTS.iter().find(|endpoint| endpoint.component == component) {
         Some(endpoint) => by_arguments(endpoint, &pod, api_server_address).ok_or_else(|| {

@@ -160,8 +160,7 @@ impl StaticPodHost {
         let version = |manifest: &Option<Vec<u8>>| manifest.as_deref().and_then(image_version);
         let is_newer = version(&there).zip(version(&kept)).is_some_and(|(there, kept)| there > kept);
         let data = |text: &Option<Vec<u8>>| {
-            let etcd =
-                manifest::Manifest::parse(&String::from_utf8_lossy(text.as_deref()?), Component::Etcd)?;
+            let etcd = manifest::Manifest::parse(&host::text::lossy(text.as_deref()?), Component::Etcd)?;
             host.canonical(&etcd.file("data-dir")?).ok()?
         };
         let has_same_data = data(&there) == data(&kept);
@@ -298,7 +297,7 @@ fn image_version(manifest: &[u8]) -> Option<(u64, u64)> {
 
 /// The tag of the image that a manifest names.
 pub(crate) fn image_tag(manifest: &[u8]) -> Option<String> {
-    let pod = yaml::parse(&String::from_utf8_lossy(manifest)).ok()?.root.to_json();
+    let pod = yaml::parse(&host::text::lossy(manifest)).ok()?.root.to_json();
     Some(image_reference::tag(pod.pointer("/spec/containers/0/image")?.as_str()?).to_owned())
 }
 

@@ -69,8 +69,8 @@ pub(crate) fn plan(host: &dyn Observe) -> Result<EtcdUser, UsersError> {
 
 /// The user that etcd runs as on this host, if it has one.
 pub(crate) fn observe(host: &dyn Observe) -> Result<Option<EtcdUser>, HostError> {
-    let manifest = host.read(Path::new(&layout::manifest("etcd")))?.unwrap_or_default();
-    let pod = yaml::parse(&String::from_utf8_lossy(&manifest)).ok();
+    let manifest = host.read_lossy(Path::new(&layout::manifest("etcd")))?.unwrap_or_default();
+    let pod = yaml::parse(&manifest).ok();
     Ok(pod.and_then(|pod| EtcdUser::of_pod(&pod.root.to_json())))
 }
 

@@ -113,9 +113,9 @@ pub fn parse_registries(path: &Path, content: &[u8]) -> Result<Registries, Vec<F
 pub(super) fn directory(context: Context<'_>) -> Result<PathBuf, PrepareError> {
     let host = context.host;
     let path = Elsewhere::observe(host).map_or_else(|| CONFIG.into(), |elsewhere| elsewhere.config);
-    let config = host.read(&path)?.unwrap_or_default();
+    let config = host.read_lossy(&path)?.unwrap_or_default();
     let unfit = |reason| PrepareError::RuntimeConfig { path: path.clone(), reason };
-    let files = files::read(host, &path, &String::from_utf8_lossy(&config))?.map_err(unfit)?;
+    let files = files::read(host, &path, &config)?.map_err(unfit)?;
     if has_several_registry_directories(&files) {
         let message = "containerd's config_path names several directories, with which containerd 2.2 ignores all mirrors; keep one";
         context.tell(Warning::new(message).prefixed(WarningPrefix::Phase("prepare")).into());

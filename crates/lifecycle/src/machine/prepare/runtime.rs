@@ -150,7 +150,7 @@ pub(super) async fn configure_other(
 pub(crate) fn fault(host: &dyn Observe, is_in_use: bool) -> Option<(Unfit, bool)> {
     let path = Elsewhere::observe(host).map_or_else(|| containerd::CONFIG.into(), |it| it.config);
     let fault = containerd::effect::check(host, &path, !is_in_use).err()?;
-    let found = String::from_utf8_lossy(&host.read(&path).ok()?.unwrap_or_default()).into_owned();
+    let found = host.read_lossy(&path).ok()?.unwrap_or_default();
     let needs = Needs { pause: Some(Release::newest().pause), keeps_driver: is_in_use, ..Needs::default() };
     Some((fault, needs.adapt(&found).is_ok_and(|wanted| wanted != found)))
 }

@@ -110,8 +110,7 @@ pub(super) fn has_stopped_kubelet(earlier: &Fold) -> bool {
 /// Refuses a `--cgroup-driver` flag with another value, because the flag overrides the configuration file.
 fn refuse_flags(host: &dyn Observe, driver: CgroupDriver) -> Result<(), NodeError> {
     let path = Path::new(KUBELET_FLAGS_ENV);
-    let told = host.read(path)?.unwrap_or_default();
-    let told = KubeletFlags::parse(&String::from_utf8_lossy(&told));
+    let told = KubeletFlags::parse(&host.read_lossy(path)?.unwrap_or_default());
     let told = told.and_then(|flags| Some(Given { path: path.into(), value: flags.value(FLAG)?.to_owned() }));
     match administrator_flags::given(host, FLAG)?.or(told) {
         Some(Given { path, value }) if value != driver.name() => Err(NodeError::Flag { path, value }),
@@ -128,8 +127,7 @@ fn refuse_drop_ins(host: &dyn Observe, driver: CgroupDriver) -> Result<(), NodeE
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "conf"));
     paths.sort();
     for path in paths.into_iter().rev() {
-        let text = host.read(&path)?.unwrap_or_default();
-        let document = yaml::parse(&String::from_utf8_lossy(&text)).ok();
+        let document = yaml::parse(&host.read_lossy(&path)?.unwrap_or_default()).ok();
         let value = document.as_ref().and_then(|it| it.root.at(FIELD)?.as_str());
         if let Some(value) = value {
             let reason = format!("{} sets {FIELD}: {value}", path.display());

@@ -34,7 +34,7 @@ pub fn check(host: &dyn Observe, config: &Path, needs_systemd: bool) -> Result<(
     let Some((reason, mut help)) = parse(&answer.stdout).ok().and_then(|it| fault(&it, needs_systemd)) else {
         return Ok(());
     };
-    let files = files::read(host, config, &String::from_utf8_lossy(&text.unwrap_or_default()));
+    let files = files::read(host, config, &host::text::lossy(&text.unwrap_or_default()));
     let imports: Vec<String> =
         files.into_iter().flatten().flatten().skip(1).map(|it| it.path.display().to_string()).collect();
     if !imports.is_empty() {

@@ -69,7 +69,7 @@ fn converts_each(release: &str) -> bool {
 fn imported(host: &dyn Observe, path: &Path) -> Result<Result<DocumentMut, Unfit>, HostError> {
     let unfit = |reason: String| Unfit::Import { path: path.to_owned(), reason };
     let Some(text) = host.read(path)? else { return Ok(Err(unfit("does not exist".into()))) };
-    Ok(parse(&String::from_utf8_lossy(&text)).map_err(|e| unfit(format!("is damaged: {e}"))))
+    Ok(parse(&host::text::lossy(&text)).map_err(|e| unfit(format!("is damaged: {e}"))))
 }
 
 /// The files that an import names. It may be relative to the importing file, and may contain `*`.
