@@ -34,6 +34,11 @@ pub fn lossy(content: &[u8]) -> String {
     UTF_8.decode(content).0.into_owned()
 }
 
+/// Whether bytes were replaced in a text, as in the copy of a file in a JSON note. Such a copy must not be written back.
+pub fn has_lost_bytes(text: &str) -> bool {
+    text.contains(char::REPLACEMENT_CHARACTER)
+}
+
 /// Edits a file of the system, which has no encoding. Bytes that are not UTF-8, as in a comment in Latin-1, stay as they are,
 /// and `edit` gets each part between them.
 pub fn edit(content: &[u8], edit: impl Fn(&str) -> String) -> Vec<u8> {

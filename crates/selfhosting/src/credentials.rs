@@ -42,10 +42,10 @@ pub(super) fn store(
                 _ => None,
             };
             let Some(below) = below.and_then(Path::to_str) else { continue };
-            let Some(content) = host.read(path)? else { continue };
+            let Some(content) = host.read_text(path)? else { continue };
             let key = below.replace('/', "_");
             items.insert(key.clone(), below.to_owned());
-            contents.insert(key, String::from_utf8_lossy(&content).into_owned());
+            contents.insert(key, content);
         }
         if items.is_empty() {
             continue;

@@ -68,7 +68,11 @@ pub type Proxies<'a> = dyn Fn(&str, u16) -> Option<String> + 'a;
 
 /// Fetches a text; the server's certificate is checked against the host's trust store.
 pub async fn fetch_text(url: &str, limit: Duration, proxies: &Proxies<'_>) -> Result<String, FetchError> {
-    Ok(String::from_utf8_lossy(&fetch_at_most(url, SIZE_LIMIT, limit, proxies).await?).into_owned())
+    let content = fetch_at_most(url, SIZE_LIMIT, limit, proxies).await?;
+    host::text::decode(url.as_ref(), &content).map_err(|invalid| FetchError::Connection {
+        url: without_login(url),
+        reason: format!("line {} of the response is not valid UTF-8", invalid.line),
+    })
 }
 
 /// Like [`fetch_text`], for any content of up to `size` bytes, which is a multiple of 1 MiB.

@@ -188,7 +188,7 @@ async fn download(
 ) -> Result<String, NetworkError> {
     let failed = |source| NetworkError::Download { url: without_login(url), digest, source };
     let content = context.fetch_at_most(url, FILE_SIZE_LIMIT, DOWNLOAD_TIMEOUT).await.map_err(failed)?;
-    let text = String::from_utf8_lossy(&content).into_owned();
+    let text = host::text::decode(without_login(url).as_ref(), &content).map_err(host::HostError::NotText)?;
     if is_wanted(&text, digest) { Ok(text) } else { Err(NetworkError::Changed { url: url.to_owned() }) }
 }
 

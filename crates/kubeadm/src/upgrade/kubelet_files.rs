@@ -34,15 +34,20 @@ pub(super) struct KubeletFiles {
 impl KubeletFiles {
     /// Derives the new content from the existing files.
     pub fn observe(context: Context<'_>, config: &InitConfiguration) -> Result<Self, HostError> {
-        let read = |path: &str| context.host.read(Path::new(path));
-        let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-        let instance = read(KUBELET_INSTANCE_CONFIG)?.map(text);
-        let flags = read(KUBELET_FLAGS_ENV)?.and_then(|bytes| KubeletFlags::parse(&text(bytes)));
+        let instance = context.host.read_text(Path::new(KUBELET_INSTANCE_CONFIG))?;
+        let flags = context
+            .host
+            .read_lossy(Path::new(KUBELET_FLAGS_ENV))?
+            .and_then(|text| KubeletFlags::parse(&text));
         let mut modes = BTreeMap::new();
         for path in [KUBELET_CONFIG, KUBELET_INSTANCE_CONFIG, KUBELET_FLAGS_ENV] {
             modes.extend(context.host.info(Path::new(path))?.map(|info| (path, info.mode)));
         }
         let files = Self::of(&config.cluster, &config.node_registration.cri_socket, instance, flags);
+        if files.cleared.is_some() || files.moved.is_some() {
+            // The flags are written back, so bytes that are not UTF-8 are refused.
+            context.host.read_text(Path::new(KUBELET_FLAGS_ENV))?;
+        }
         Ok(Self { modes, ..files })
     }
 

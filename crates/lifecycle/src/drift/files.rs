@@ -108,6 +108,15 @@ mod tests {
     }
 
     #[test]
+    fn a_copy_that_has_lost_bytes_is_not_written_back() {
+        const FILE: &str = "/etc/default/kubelet";
+        let testbed = changed(&[(FILE, Some("# Z\u{fffd}rich\nA=1\n"), Some("A=2\n"))]);
+        let (refusal, host) = testbed.run(async |context| revert_listed(context).await.unwrap_err());
+        assert!(host::Diagnostic::of(&refusal).one_line().contains("/etc/default/kubelet was not UTF-8"));
+        assert_eq!(host.read(FILE.as_ref()).unwrap().unwrap(), b"A=2\n");
+    }
+
+    #[test]
     fn a_file_that_the_baseline_names_is_no_copy() {
         let testbed = changed(&[
             ("/etc/kubernetes/policy", Some("a"), Some("a")),

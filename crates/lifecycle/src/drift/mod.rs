@@ -15,6 +15,7 @@ mod revert;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use host::text::has_lost_bytes;
 use host::{HostError, Observe};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
@@ -92,11 +93,11 @@ pub fn has_baseline(context: Context<'_>) -> bool {
     Note::Baseline.of(context).exists(context.host)
 }
 
-/// The files in the baseline, each with its mode and its text. A damaged baseline has none, and the run names an unreadable one.
+/// The exact copies in the baseline, each with its mode and its text. A damaged baseline has none, and the run names an unreadable one.
 pub(crate) fn baseline_files(context: Context<'_>) -> Vec<(String, u32, String)> {
     let contents = Notes::load(context).unwrap_or_default().unwrap_or_default().contents.into_iter();
     contents
-        .filter(|(place, _)| place.starts_with('/'))
+        .filter(|(place, content)| place.starts_with('/') && !has_lost_bytes(&content.text))
         .map(|(path, Content { mode, text })| (path, mode, text))
         .collect()
 }

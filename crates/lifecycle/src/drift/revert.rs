@@ -5,11 +5,12 @@ use std::path::Path;
 
 use cluster::api::internal::Timeouts;
 use cluster::artifacts::etcd_overrides::EtcdOverrides;
-use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBERNETES_DIR};
+use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBERNETES_DIR, MANIFESTS_DIR};
 use cluster::artifacts::static_pod::Component;
 use host::HostError;
 use host::action::Action;
 use host::service::ServiceAction;
+use host::text::has_lost_bytes;
 use kubeadm::Context;
 use kubeadm::actions::cluster::api::ApiAccess;
 use kubeadm::actions::components::disruption::{Disruption, Outage};
@@ -146,6 +147,7 @@ async fn found(
         return Err(NodeError::NotShown { change: other.for_readers().to_string() });
     }
     refuse_without_files(notes, now, &edits)?;
+    refuse_inexact_copies(notes, &edits)?;
     refuse_static_pods(context, notes, now, &edits)?;
     for component in
         Component::ALL.into_iter().filter(|it| edits.iter().any(|edit| edit.place == it.manifest()))
@@ -184,6 +186,20 @@ fn refuse_without_files(
         let names_it = |(place, kept): &(&String, &Content)| comes_back(place) && kept.text.contains(missing);
         if let Some((place, _)) = notes.contents.iter().find(names_it) {
             return Err(NodeError::MissingFile { place: place.clone(), missing: missing.clone() });
+        }
+    }
+    Ok(())
+}
+
+/// Refuses to write a file that was not UTF-8, because the baseline holds only text.
+fn refuse_inexact_copies(notes: &Notes, edits: &[Edit]) -> Result<(), NodeError> {
+    for Edit { place, field, .. } in edits.iter().filter(|edit| edit.place.starts_with('/')) {
+        let is_written = field.as_deref() != Some("permissions") || place.starts_with(MANIFESTS_DIR);
+        if is_written && notes.contents.get(place).is_some_and(|kept| has_lost_bytes(&kept.text)) {
+            return Err(failed("files")(ChangeError::Refused {
+                reason: format!("{place} was not UTF-8, so the baseline has no exact copy of it"),
+                help: "restore that file yourself, accept the change with --accept, or revert other files with --only".into(),
+            }));
         }
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cluster::kube::FetchError;
 use host::files::FileSpec;
 use host::packages::{PackageAction, PackageManager};
 use host::{Diagnostic, HostError};
@@ -17,7 +18,8 @@ use crate::actions::bundled::doing;
 use crate::{Context, Event};
 
 /// The timeout for downloading the key of a repository, a small file on the package server.
-pub const KEY_DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
+const KEY_DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
+const KEY_SIZE_LIMIT: usize = 1 << 20;
 /// The file in the state directory from which rpm imports a key.
 const IMPORTED: &str = "package-key";
 /// A signature names its key by this many digits of the fingerprint.
@@ -184,10 +186,15 @@ fn replace_in_rpm(manager: Manager<'_>, former: &OpenPgpKey, renewed: &OpenPgpKe
     }
 }
 
+/// Downloads the key of a repository, which may be binary.
+pub async fn download_key(context: Context<'_>, address: &str) -> Result<Vec<u8>, FetchError> {
+    context.fetch_at_most(address, KEY_SIZE_LIMIT, KEY_DOWNLOAD_TIMEOUT).await
+}
+
 async fn fetch(context: Context<'_>, address: &str) -> Result<Published, HostError> {
     if let Some(published) = keys::without_download(context.host, address)? {
         return Ok(published);
     }
-    let fetched = context.fetch(address, KEY_DOWNLOAD_TIMEOUT).await.map_err(|error| error.to_string());
-    Ok(fetched.and_then(|text| keys::parse_published(address, text.as_bytes())))
+    let fetched = download_key(context, address).await.map_err(|error| error.to_string());
+    Ok(fetched.and_then(|key| keys::parse_published(address, &key)))
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use host::action::Action;
 use host::files::FileSpec;
 use host::service::ServiceAction;
+use host::text::has_lost_bytes;
 use host::{Host, HostError, Observe};
 use serde::{Deserialize, Serialize};
 
@@ -28,9 +29,8 @@ pub(crate) struct SavedTimer {
 impl SavedTimer {
     /// The timers that work on this host.
     pub fn observe_all(host: &dyn Observe) -> Result<Vec<Self>, HostError> {
-        let read = |path: PathBuf| {
-            Ok::<_, HostError>(host.read(&path)?.map(|text| String::from_utf8_lossy(&text).into_owned()))
-        };
+        // A comment in another encoding must not stop backups. `install` refuses such a copy.
+        let read = |path: PathBuf| host.read_lossy(&path);
         let mut saved = Vec::new();
         for name in SAVED {
             if let (Some(service), Some(timer)) = (read(unit(name, "service"))?, read(unit(name, "timer"))?)
@@ -51,6 +51,15 @@ impl SavedTimer {
     pub fn install(&self, host: &dyn Host) -> Result<(), HostError> {
         require_systemd(host)?;
         self.require_notifier(host)?;
+        if [&self.service, &self.timer].into_iter().chain(&self.variables).any(|text| has_lost_bytes(text)) {
+            return Err(HostError::Foreign {
+                reason: format!(
+                    "a file of {}.timer was not UTF-8, so the backup has no exact copy",
+                    self.name
+                ),
+                help: "install the timer again, with the command that first installed it".into(),
+            });
+        }
         if let Some(variables) = &self.variables {
             let path = environment_file(&self.name);
             host.create_directories(path.parent().unwrap_or(&path), 0o700)?;

@@ -14,7 +14,7 @@ pub(crate) struct Variables(Vec<(String, String)>);
 impl Variables {
     /// Reads a file that [`Self::save`] has written. A missing file has no variables.
     pub fn load(host: &dyn Observe, path: &Path) -> Result<Self, HostError> {
-        Ok(Self::parse(&String::from_utf8_lossy(&host.read(path)?.unwrap_or_default())))
+        Ok(Self::parse(&host.read_text(path)?.unwrap_or_default()))
     }
 
     /// Writes the file, or removes it if there are no variables.

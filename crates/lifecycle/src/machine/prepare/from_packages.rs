@@ -9,7 +9,7 @@ use host::{HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::bundled::ITSELF;
 use kubeadm::actions::bundled::error::PrepareError;
-use kubeadm::actions::packages::renewal::{KEY_DOWNLOAD_TIMEOUT, accept_published_key};
+use kubeadm::actions::packages::renewal::{accept_published_key, download_key};
 use kubeadm::observed::distribution::{Distribution, Family, RUNTIME_PACKAGES};
 
 use super::effect::apt_sources;
@@ -199,7 +199,7 @@ async fn key(context: Context<'_>, file: Option<&Path>, address: &str) -> Result
     let path = file.or_else(|| address.strip_prefix("file://").map(Path::new));
     match path {
         Some(path) => context.host.read(path)?.ok_or_else(|| PrepareError::NoKey { path: path.to_owned() }),
-        None => Ok(context.fetch(address, KEY_DOWNLOAD_TIMEOUT).await?.into_bytes()),
+        None => Ok(download_key(context, address).await?),
     }
 }
 

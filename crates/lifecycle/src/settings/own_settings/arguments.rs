@@ -84,7 +84,7 @@ pub async fn set_arguments(context: Context<'_>, wanted: &Arguments) -> Result<(
     let mut memory = Memory::load(host)?;
     memory.arguments.extend(wanted.keys().cloned());
     memory.save(host)?;
-    let mut file = read(host)?;
+    let mut file = read_to_edit(host)?;
     // The backup of an interrupted run has the last arguments that are known to work.
     if !awaits_restart(host) {
         host.write_file(&FileSpec::new(&backup(), 0o600, file.render().as_bytes()))?;
@@ -115,8 +115,7 @@ pub fn follow_labels(
     context: Context<'_>,
     changed: &BTreeMap<String, Option<String>>,
 ) -> Result<(), NodeError> {
-    let mut file = read(context.host)?;
-    let present = file.values(LABELS).join(",");
+    let present = read(context.host)?.values(LABELS).join(",");
     let follow = |label: &str| {
         let name = label.split('=').next().unwrap_or_default();
         match changed.get(name) {
@@ -126,6 +125,7 @@ pub fn follow_labels(
     };
     let labels = present.split(',').filter_map(follow).collect::<Vec<_>>().join(",");
     if labels != present {
+        let mut file = read_to_edit(context.host)?;
         file.set(LABELS, Some(labels).filter(|labels| !labels.is_empty()).as_slice());
         write(context.host, &file)?;
     }
@@ -134,7 +134,7 @@ pub fn follow_labels(
 
 /// The text of `kubeadm-flags.env`, with this value for an argument.
 pub(crate) fn flags_with(host: &dyn Observe, name: &str, value: &str) -> Result<String, HostError> {
-    let mut file = read(host)?;
+    let mut file = read_to_edit(host)?;
     file.set(name, &[written(value)]);
     Ok(file.render())
 }
@@ -145,7 +145,7 @@ pub(crate) fn set_argument(context: Context<'_>, name: &str, value: &str) -> Res
         file.set(name, &[written(value)]);
         file
     };
-    write(context.host, &with_value(read(context.host)?))?;
+    write(context.host, &with_value(read_to_edit(context.host)?))?;
     settled_notes::follow(context, KUBELET_FLAGS_ENV, |text| {
         Some(with_value(FlagsFile::parse(text)).render())
     })
@@ -215,8 +215,12 @@ fn backup() -> PathBuf {
 }
 
 fn read(host: &dyn Observe) -> Result<FlagsFile, HostError> {
-    let text = host.read(Path::new(KUBELET_FLAGS_ENV))?.unwrap_or_default();
-    Ok(FlagsFile::parse(&String::from_utf8_lossy(&text)))
+    Ok(FlagsFile::parse(&host.read_lossy(Path::new(KUBELET_FLAGS_ENV))?.unwrap_or_default()))
+}
+
+/// Like [`read`], but refuses bytes that [`write()`] would replace.
+fn read_to_edit(host: &dyn Observe) -> Result<FlagsFile, HostError> {
+    Ok(FlagsFile::parse(&host.read_text(Path::new(KUBELET_FLAGS_ENV))?.unwrap_or_default()))
 }
 
 fn write(host: &dyn Host, file: &FlagsFile) -> Result<(), HostError> {
