@@ -195,7 +195,7 @@ async fn forget_uploaded(site: &Site<'_>) -> Result<(), EncryptionError> {
     Ok(())
 }
 
-/// Names this node in the plan as the one that restarts. Nodes with an older release look there, and not at the Lease.
+/// Names this node in the plan as the one that restarts. Unlike the Lease, the entry outlasts a run that is killed.
 /// The entry of a node counts no longer when its API server is ready with the file, or when the node is removed.
 async fn enter_in_plan(site: &Site<'_>, plan: &Plan) -> Result<StepResult, EncryptionError> {
     let wanted = hash(plan.file());
