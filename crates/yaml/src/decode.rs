@@ -37,7 +37,7 @@ pub struct Decoded<T> {
 /// # Errors
 ///
 /// Returns every problem, each with its own path: first those that prevent decoding, in the order in which
-/// kubeadm meets them, then unknown and repeated fields. [`Problem::is_fatal`] distinguishes them.
+/// kubeadm meets them, then unknown and repeated fields.
 pub fn decode<T: DeserializeOwned>(document: &Document) -> Result<Decoded<T>, Vec<Problem>> {
     let duplicates: Vec<Problem> = document.duplicates.iter().map(Problem::from).collect();
     match decode_node(&document.root) {

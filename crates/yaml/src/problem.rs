@@ -56,14 +56,6 @@ pub enum ProblemKind {
     Invalid { reason: String },
 }
 
-impl Problem {
-    /// Whether the document cannot be used because of this.
-    #[must_use]
-    pub fn is_fatal(&self) -> bool {
-        !matches!(self.kind, ProblemKind::UnknownField { .. } | ProblemKind::DuplicateField { .. })
-    }
-}
-
 impl From<&DuplicateKey> for Problem {
     fn from(key: &DuplicateKey) -> Self {
         let kind = ProblemKind::DuplicateField {

@@ -174,7 +174,6 @@ fn unknown_fields_are_tolerated_and_reported_in_the_order_of_their_names() {
             "line 1, column 1: zone: unknown field",
         ]
     );
-    assert!(decoded.unknown.iter().all(|problem| !problem.is_fatal()));
     assert_eq!(decoded.value.api_server.extra_args[0].name, "v");
 }
 
