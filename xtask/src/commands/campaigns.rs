@@ -144,11 +144,10 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("virtual-machines", virtual_machines::FLAGS, virtual_machines::run)
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
         .time("7 min for `short`, 90 min for `life`")
-        .takes("[short | node | life | packages | certificates | selinux | permissive | guarded | patches | limits | conformance | arm64 | dev-up]...")
-        .example("node --suite trixie"),
+        .takes("[short | life | selinux | permissive | limits]...")
+        .example("life --suite trixie"),
     Command::campaign("machine-guarantees", machine_guarantees::FLAGS, machine_guarantees::run)
-        .about("test machines do what they promise")
-        .example("--virtual trixie"),
+        .about("test machines do what they promise"),
     Command::campaign("machine-cleanup", machine_cleanup::FLAGS, machine_cleanup::run)
         .about("a killed `up` leaves nothing behind after `down`; it compares the whole host, so run nothing beside it")
         .example("--kills 4"),

@@ -6,7 +6,6 @@ use std::process::{Command, ExitCode};
 
 use dev::components::Debian;
 use lab::components::{default_cache_dir, ensure_debian_for};
-use lab::vm::Processor;
 
 use super::packages::{self, Changes, DIGESTS, Tree, VERSION, answer};
 use super::test::expect;
@@ -76,8 +75,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 /// Builds the trees for `dev up` on hosts without apt. They have Debian's current packages, so they are not reproducible.
 fn machine_trees(mut progress: &Progress) -> Result<Vec<Tree>, Error> {
     let mut trees = Vec::new();
-    for (name, processor) in [("amd64", Processor::Amd64), ("arm64", Processor::Arm64)] {
-        trees.push((name, ensure_debian_for(&default_cache_dir(), Debian::USUAL, processor, &mut progress)?));
+    for name in ["amd64", "arm64"] {
+        trees.push((name, ensure_debian_for(&default_cache_dir(), Debian::USUAL, name, &mut progress)?));
     }
     Ok(trees)
 }

@@ -8,7 +8,6 @@ use dev::components::{ComponentsError, Debian, ensure_host_packages, files, news
 use dev::progress::Progress;
 
 use super::emulator::ensure_emulator;
-use crate::vm::Processor;
 
 /// The unit that runs the shell behind a virtual machine's port (`vm/port.rs`).
 const SERVICE_NAME: &str = "kubewright-port.service";
@@ -79,7 +78,6 @@ const REVISION: &str = "2";
 /// A disk without a boot loader, with the kernel and initrd for its first boot.
 #[derive(Clone, Debug)]
 pub struct DiskImage {
-    pub processor: Processor,
     pub disk: PathBuf,
     pub kernel: PathBuf,
     pub initial_disk: PathBuf,
@@ -88,28 +86,8 @@ pub struct DiskImage {
 /// The distributions for virtual machines, the default first.
 pub const VIRTUAL: [Debian; 2] = [of_virtual_machines("trixie"), of_virtual_machines("bookworm")];
 
-/// The distribution for virtual machines with an arm64 processor. QEMU starts its kernel, so it has no boot loader. It is
-/// the release of this host, because runc is linked with this tree's `libseccomp` and this host's C library.
-pub const VIRTUAL_ARM64: Debian = Debian {
-    further: &[
-        "initramfs-tools",
-        "libpam-systemd",
-        "libseccomp-dev",
-        "linux-image-cloud-arm64",
-        "udev",
-        "zstd",
-    ],
-    architecture: Some(Processor::Arm64.name()),
-    ..Debian::USUAL
-};
-
 const fn of_virtual_machines(suite: &'static str) -> Debian {
     Debian { suite, further: PACKAGES, ..Debian::USUAL }
-}
-
-/// The processor that QEMU emulates for a distribution.
-fn processor_of(debian: Debian) -> Processor {
-    if debian.architecture == Some(Processor::Arm64.name()) { Processor::Arm64 } else { Processor::Amd64 }
 }
 
 /// Returns a disk for virtual machines: a Debian tree with the directories of `over` laid over it.
@@ -120,7 +98,7 @@ pub fn ensure_disk(
     progress: &mut dyn Progress,
 ) -> Result<DiskImage, ComponentsError> {
     ensure_host_packages(progress)?;
-    ensure_emulator(processor_of(debian), progress)?;
+    ensure_emulator(progress)?;
     let root = absolute(cache).map_err(files::at("find", cache))?;
     news::follow(progress, |reporter| ensure(&Cache::new(&root, reporter), debian, over))
 }
@@ -128,7 +106,7 @@ pub fn ensure_disk(
 /// Returns a disk with the tree of a distribution. `over` lists directories to lay over it, each as its path
 /// on the disk and its path on this host.
 fn ensure(cache: &Cache, debian: Debian, over: &[(&str, PathBuf)]) -> Result<DiskImage, ComponentsError> {
-    let (tree, processor) = (rootfs::ensure(cache, debian)?, processor_of(debian));
+    let tree = rootfs::ensure(cache, debian)?;
     let mut parts =
         vec![REVISION.to_owned(), cache.identity(&tree), SERVICE.to_owned(), PARTITIONS.to_owned()];
     parts.extend(FILES.iter().map(|(path, content)| format!("{path} {content}")));
@@ -160,7 +138,7 @@ fn ensure(cache: &Cache, debian: Debian, over: &[(&str, PathBuf)]) -> Result<Dis
         let wanted = root.join("etc/systemd/system/multi-user.target.wants").join(SERVICE_NAME);
         files::link_symbolically(&format!("../{SERVICE_NAME}"), &wanted)?;
         // The console is a file, so it needs no login prompt.
-        let login = format!("etc/systemd/system/serial-getty@{}.service", processor.console());
+        let login = "etc/systemd/system/serial-getty@ttyS0.service";
         files::link_symbolically("/dev/null", &root.join(login))?;
         for (link, name) in [("vmlinuz", "kernel"), ("initrd.img", "initial-disk")] {
             // The distribution's links point from the root of its tree into /boot.
@@ -182,7 +160,6 @@ fn ensure(cache: &Cache, debian: Debian, over: &[(&str, PathBuf)]) -> Result<Dis
         Ok(())
     })?;
     Ok(DiskImage {
-        processor,
         disk: directory.join("disk.img"),
         kernel: directory.join("kernel"),
         initial_disk: directory.join("initial-disk"),

@@ -7,8 +7,7 @@ use dev::components::workspace::{Workspace, answer};
 use dev::components::{ComponentsError, Debian, TAR_OPTIONS, ensure_debian, files, has_debian, rootfs};
 use dev::progress::Progress;
 
-use super::emulator::ensure_emulator;
-use crate::vm::Processor;
+use super::emulator::ensure_arm64_emulator;
 
 /// The usual tree with System V init and OpenRC, instead of systemd.
 pub const WITH_OPENRC: Debian = Debian {
@@ -34,16 +33,17 @@ fn install_openrc(workspace: &Workspace) -> Result<(), ComponentsError> {
     Ok(())
 }
 
-/// Returns a tree for a processor that need not be that of this host.
+/// Returns a tree for an architecture that need not be that of this host.
 pub fn ensure_debian_for(
     cache: &Path,
     debian: Debian,
-    processor: Processor,
+    architecture: &'static str,
     progress: &mut dyn Progress,
 ) -> Result<PathBuf, ComponentsError> {
-    let debian = Debian { architecture: Some(processor.name()), ..debian };
-    if !has_debian(cache, debian) {
-        ensure_emulator(processor, progress)?;
+    let debian = Debian { architecture: Some(architecture), ..debian };
+    // debootstrap runs programs of the tree.
+    if architecture == "arm64" && !has_debian(cache, debian) {
+        ensure_arm64_emulator(progress)?;
     }
     ensure_debian(cache, debian, progress)
 }

@@ -91,9 +91,7 @@ fn input_and_environment(pair: &Pair<'_>) -> Result<(), PromiseError> {
     let mut names: Vec<_> = text.lines().filter_map(|line| line.split_once('=')).collect();
     names.sort_unstable();
     let names: Vec<_> = names.into_iter().map(|(name, _)| name).collect();
-    let container = (!pair.machine.is_virtual()).then_some("container");
-    let expected: Vec<_> = ["GREETING", "HOME", "PATH"].into_iter().chain(container).collect();
-    expect("names in the environment", names, expected)?;
+    expect("names in the environment", names, vec!["GREETING", "HOME", "PATH", "container"])?;
     expect("value in the environment", text.contains("GREETING=two words\n"), true)
 }
 

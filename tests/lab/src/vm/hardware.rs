@@ -6,12 +6,11 @@ use std::path::{Path, PathBuf};
 use dev::machine::Identity;
 use serde::{Deserialize, Serialize};
 
-use super::{Processor, disk_path, hardware_path, mac};
+use super::{disk_path, hardware_path, mac};
 
 /// The hardware of a virtual machine. It is stored in the machine's directory for later starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hardware {
-    pub processor: Processor,
     /// The number of processors.
     pub processors: u8,
     /// In MiB.
@@ -59,26 +58,17 @@ pub struct Kernel {
     pub arguments: String,
 }
 
-impl Processor {
-    /// QEMU's machine and processor options. The processor has every feature that can be emulated quickly.
-    fn model(self) -> [&'static str; 4] {
-        match self {
-            // A fifth level of page tables and protection keys would slow down every address translation. With ERMS or FSRM the
-            // kernel copies and clears memory byte by byte, and SMAP ends a translated block at each access to user memory.
-            Self::Amd64 => {
-                ["-machine", "pc", "-cpu", "max,la57=off,pku=off,pks=off,erms=off,fsrm=off,smap=off"]
-            }
-            // Emulating the real pointer authentication algorithm would take half of the time.
-            Self::Arm64 => ["-machine", "virt", "-cpu", "max,pauth-impdef=on"],
-        }
-    }
-}
+/// QEMU's machine and processor options. The processor has every feature that can be emulated quickly.
+///
+/// A fifth level of page tables and protection keys would slow down every address translation. With ERMS or FSRM the
+/// kernel copies and clears memory byte by byte, and SMAP ends a translated block at each access to user memory.
+const MODEL: [&str; 4] =
+    ["-machine", "pc", "-cpu", "max,la57=off,pku=off,pks=off,erms=off,fsrm=off,smap=off"];
 
 impl Hardware {
     /// A machine that is large enough for a control-plane node.
     pub fn for_a_node(disk: PathBuf) -> Hardware {
         Hardware {
-            processor: Processor::Amd64,
             processors: 2,
             memory: 4096,
             disk,
@@ -113,11 +103,11 @@ impl Hardware {
         runtime: &Path,
         link: &str,
     ) -> Vec<String> {
-        let mut words = vec![self.processor.emulator().to_owned()];
+        let mut words = vec!["qemu-system-x86_64".to_owned()];
         let mut add = |more: &[&str]| words.extend(more.iter().map(|word| (*word).to_owned()));
         add(&["-name", &identity.group(), "-nodefaults", "-no-user-config", "-display", "none"]);
         add(self.pace.options());
-        add(&self.processor.model());
+        add(&MODEL);
         add(&["-smp", &self.processors.to_string(), "-m", &format!("{}M", self.memory)]);
         let console = format!("file,id=console,append=on,path={}", option(&machine.join("console.log")));
         add(&["-chardev", &console, "-serial", "chardev:console"]);
@@ -202,7 +192,6 @@ mod tests {
     #[test]
     fn a_machine_may_have_a_kernel_and_disks_beside_its_own() {
         let hardware = Hardware {
-            processor: Processor::Arm64,
             clock: Some("2024-02-29T12:00:00".into()),
             further_disks: vec!["/a.img".into(), "/b.img".into()],
             kernel: Some(Kernel {
@@ -214,7 +203,6 @@ mod tests {
         };
         let command = command(&hardware);
         for part in [
-            "qemu-system-aarch64",
             "-kernel /k -initrd /i -append root=/dev/vda",
             "drive=further1",
             "read-only=on,file=/b.img",

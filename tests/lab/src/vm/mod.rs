@@ -16,7 +16,6 @@ mod introduction;
 mod monitor;
 mod port;
 mod power;
-mod processor;
 mod qemu;
 mod saved;
 mod ssh;
@@ -29,10 +28,7 @@ use std::process::Command;
 pub(crate) use attendant::attend_if_asked;
 use dev::machine::{Claim, ClaimError, Driver, Identity, Machine, Namespaces};
 pub use hardware::{Hardware, Kernel, Pace};
-pub use processor::Processor;
-pub use template::{
-    add_virtual, boot_virtual, complete_node, ensure_saved, ensure_saved_node, without_boot_loader,
-};
+pub use template::{add_virtual, boot_virtual, complete_node, ensure_saved, ensure_saved_node};
 
 /// The directory for QEMU's sockets and pipes. It is under `/run` because socket paths have to be short. They outlast
 /// their machine, and the next one with its number replaces them.

@@ -83,16 +83,13 @@ pub fn complete_node(machine: &Machine) -> Result<(), ClusterError> {
 }
 
 /// A machine whose kernel QEMU starts, because its disk has no boot loader.
-pub fn without_boot_loader(image: &DiskImage) -> Hardware {
+fn without_boot_loader(image: &DiskImage) -> Hardware {
     let kernel = Kernel {
         image: image.kernel.clone(),
         initial_disk: image.initial_disk.clone(),
-        arguments: format!(
-            "console={} root=LABEL=root rw loglevel=4 mitigations=off",
-            image.processor.console()
-        ),
+        arguments: "console=ttyS0 root=LABEL=root rw loglevel=4 mitigations=off".to_owned(),
     };
-    Hardware { processor: image.processor, kernel: Some(kernel), ..Hardware::for_a_node(image.disk.clone()) }
+    Hardware { kernel: Some(kernel), ..Hardware::for_a_node(image.disk.clone()) }
 }
 
 /// Boots virtual machines with these names. They can resolve each other and nothing else.

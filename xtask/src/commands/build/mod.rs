@@ -53,11 +53,6 @@ pub fn for_this_machine(features: &[&str]) -> Result<PathBuf, Error> {
     optimized(target, features, &[])
 }
 
-/// Builds the optimized program for another processor.
-pub fn for_target(target: &Target) -> Result<PathBuf, Error> {
-    optimized(target, &[], &[])
-}
-
 /// Builds the optimized program for Windows, optionally with features that are only for tests.
 pub fn for_windows(features: &[&str]) -> Result<PathBuf, Error> {
     optimized(&WINDOWS, features, &[])

@@ -55,12 +55,8 @@ pub struct ClusterSpec {
     pub version: String,
     /// The bundle of the Kubernetes version `version`.
     pub bundle: PathBuf,
-    /// Bundles for other processors.
-    pub other_bundles: Vec<PathBuf>,
     /// The bundles of the intermediate versions of an upgrade.
     pub through: Vec<PathBuf>,
-    /// The Pod network. Without one, the machines have routes for Pods.
-    pub network: Option<&'static str>,
     /// Additional SSH options, as entries of a YAML flow mapping.
     pub ssh_options: &'static str,
     /// Additional top-level fields, as YAML.
@@ -124,7 +120,7 @@ impl<'a> Trial<'a> {
         self.place.join("cluster.yaml")
     }
 
-    /// Authorizes the SSH key on a machine, notes its host key, and gives it routes for Pods if the file has no Pod network.
+    /// Authorizes the SSH key on a machine, notes its host key, and gives it routes for Pods.
     fn add(&mut self, machine: Machine) -> Result<(), Error> {
         const AUTHORIZE: &str = "mkdir --parents --mode=700 /root/.ssh && cat >>/root/.ssh/authorized_keys";
         machine.command(&["sh", "-c", AUTHORIZE]).input(read(&self.place.join("key.pub"))?).succeed()?;
@@ -134,11 +130,9 @@ impl<'a> Trial<'a> {
             &known,
             &format!("{}{} {}", read(&known)?, machine.addresses().v4, String::from_utf8_lossy(&own)),
         )?;
-        if self.wanted.network.is_none() {
-            let pods = render_conflist(IpFamilies::Ipv4, &machine.identity().pod_ranges());
-            machine.command(&["mkdir", "--parents", "/etc/cni/net.d"]).succeed()?;
-            machine.write_file(CONFLIST, pods.as_bytes(), 0o600)?;
-        }
+        let pods = render_conflist(IpFamilies::Ipv4, &machine.identity().pod_ranges());
+        machine.command(&["mkdir", "--parents", "/etc/cni/net.d"]).succeed()?;
+        machine.write_file(CONFLIST, pods.as_bytes(), 0o600)?;
         self.machines.push(machine);
         Ok(())
     }
@@ -148,16 +142,11 @@ impl<'a> Trial<'a> {
         let endpoint =
             self.machines.first().map(|machine| machine.addresses().v4.to_string()).unwrap_or_default();
         let place = self.place.display();
-        let ClusterSpec { version, bundle, other_bundles, through, network, ssh_options, further } =
-            &self.wanted;
-        let network = network.map(|network| format!("network: {network}\n")).unwrap_or_default();
-        let bundles = match other_bundles.as_slice() {
-            [] => bundle.display().to_string(),
-            others => format!("{:?}", [std::slice::from_ref(bundle), others].concat()),
-        };
+        let ClusterSpec { version, bundle, through, ssh_options, further } = &self.wanted;
+        let bundle = bundle.display();
         let mut text = format!(
-            "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: {version}\nbundle: {bundles}\n\
-             upgradeThrough: {through:?}\nendpoint: {endpoint}:6443\n{network}{further}{SETTINGS}{GROUPS}hosts:\n"
+            "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: {version}\nbundle: {bundle}\n\
+             upgradeThrough: {through:?}\nendpoint: {endpoint}:6443\n{further}{SETTINGS}{GROUPS}hosts:\n"
         );
         for (machine, zone) in self.machines.iter().zip(["a", "b", "c"].into_iter().cycle()) {
             let name = machine.name().to_string();

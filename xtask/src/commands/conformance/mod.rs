@@ -49,7 +49,7 @@ done | sort";
 
 /// The parts of `report.json` that are compared.
 #[derive(Deserialize)]
-pub struct Report {
+struct Report {
     seconds: u64,
     failed: Vec<Test>,
     skipped: Vec<Test>,
@@ -57,17 +57,12 @@ pub struct Report {
 }
 
 impl Report {
-    pub fn parse(json: &[u8]) -> Result<Self, Error> {
+    fn parse(json: &[u8]) -> Result<Self, Error> {
         let unreadable = |e: serde_json::Error| Error::Scenario {
             fact: "report.json is read".into(),
             found: e.to_string(),
         };
         serde_json::from_slice(json).map_err(unreadable)
-    }
-
-    /// Whether any test has passed.
-    pub fn has_passes(&self) -> bool {
-        !self.passed.is_empty()
     }
 }
 
@@ -166,7 +161,7 @@ fn test(cluster: &Cluster<'_>, program: &Path, bundle: &Path, chosen: &[&str]) -
 }
 
 /// Returns the table, and whether the same tests pass on both clusters, and at least one.
-pub fn compare(reports: &[(&str, Report)]) -> (String, bool) {
+fn compare(reports: &[(&str, Report)]) -> (String, bool) {
     let mut body = String::from("| cluster of | passed | failed | skipped | time |\n|---|---|---|---|---|\n");
     for (name, report) in reports {
         let Report { seconds, failed, skipped, passed } = report;

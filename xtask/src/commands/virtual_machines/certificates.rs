@@ -2,7 +2,6 @@
 
 use dev::machine::Machine;
 
-use super::life::{INIT, works};
 use super::stage::Stage;
 use crate::commands::test::expect;
 use crate::error::Error;
@@ -15,17 +14,6 @@ const TIMER: &str = "systemctl start kubewright-certs-renewal.service";
 const KEEP_OLD: &str = "cp /etc/kubernetes/admin.conf /root/old.conf";
 const OLD_CLIENT: &str = "kubectl --kubeconfig /root/old.conf get --raw /api";
 const FINISH: &str = "kubewright certs rotate-ca finish --yes --trial 30s --restart-workloads";
-
-/// The scenario: one machine becomes a node, renews its certificates, and replaces its CAs.
-pub fn over_time(stage: &Stage<'_>) -> Result<(), Error> {
-    let (_claim, machines) = stage.boot_prepared(&["cp1"])?;
-    let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
-    stage.step(machine, "init", INIT)?;
-    works(stage, &machines)?;
-    renew(stage, machine)?;
-    rotate(stage, machine)?;
-    works(stage, &machines)
-}
 
 pub fn renew(stage: &Stage<'_>, node: &Machine) -> Result<(), Error> {
     stage.step(node, "the service of the renewal timer runs", TIMER)?;

@@ -14,8 +14,8 @@ use crate::fixture::host;
 
 /// The bundles on the luggage disk.
 pub const CURRENT: &str = "/luggage/node.bundle";
-pub const EARLIER: &str = "/luggage/earlier.bundle";
-pub const CHECK: &str = "/luggage/kubewright node check";
+const EARLIER: &str = "/luggage/earlier.bundle";
+const CHECK: &str = "/luggage/kubewright node check";
 /// Creates the cluster, with the defaults of kubeadm and of the kubelet.
 pub const INIT: &str = "kubewright init --pod-network-cidr 10.244.0.0/16";
 /// Waits until each node has reported from its current boot, and all nodes and Pods are Ready. After a reboot, the API server is
@@ -40,11 +40,6 @@ const CONFINED: &str = "grep cri-containerd.apparmor.d /proc/$(pidof etcd)/attr/
 /// Drops all addresses and routes of the network interfaces, and configures them again.
 const RENEW: &str = "systemctl restart systemd-networkd
     for link in /sys/class/net/e*; do networkctl reconfigure ${link##*/} || exit; done";
-/// Stands in for the shim that containerd sometimes leaves behind when the start of a Pod is canceled.
-const LOST_SHIM: &str = "set -e; cp /usr/bin/sleep /root/lost-shim
-    setsid --fork /root/lost-shim infinity >/dev/null 2>&1 </dev/null
-    until process=$(pidof lost-shim); do sleep 1; done; rm /root/lost-shim
-    echo $process >/sys/fs/cgroup/system.slice/containerd.service/cgroup.procs";
 const VERSIONS: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes --no-headers --output \
                         custom-columns=V:.status.nodeInfo.kubeletVersion";
 
@@ -56,22 +51,6 @@ pub fn short(stage: &Stage<'_>) -> Result<(), Error> {
     stage.step(machine, "cgroup v2, with the kubelet's defaults", USUAL)?;
     works(stage, &machines)?;
     stage.step(machine, "reset", "kubewright reset --force").map(drop)
-}
-
-/// One machine becomes a node and is then restored to its original state.
-pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
-    let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle])?;
-    let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
-    swap::add(stage, machine, swap::By::Fstab)?;
-    let before = describe(machine)?;
-    prepare(stage, machine, &with_pods(machine, CURRENT))?;
-    swap::is_off(stage, machine)?;
-    stage.step(machine, "init", INIT)?;
-    stage.step(machine, "cgroup v2, with the kubelet's defaults", USUAL)?;
-    works(stage, &machines)?;
-    stage.step(machine, "containerd loses track of a shim", LOST_SHIM)?;
-    take_back(stage, &machines, &[before])?;
-    swap::is_on(stage, machine)
 }
 
 /// Two machines become a cluster from bundles.
@@ -116,7 +95,7 @@ pub fn prepare(stage: &Stage<'_>, machine: &Machine, from: &str) -> Result<(), E
 }
 
 /// Makes two prepared machines a cluster, with the command that `init` prints.
-pub fn init_and_join(stage: &Stage<'_>, first: &Machine, worker: &Machine) -> Result<(), Error> {
+fn init_and_join(stage: &Stage<'_>, first: &Machine, worker: &Machine) -> Result<(), Error> {
     let printed = stage.step(first, "init", INIT)?;
     let join = find_join(&printed);
     expect("init prints how to join", !join.is_empty(), &printed)?;

@@ -26,7 +26,7 @@ const INSTALL_KERNEL: &str = "set -e
 
 pub fn of_containerd_and_kernel(stage: &Stage<'_>) -> Result<(), Error> {
     let hardware = stage.hardware(&[Item::Kernel(stage.debian)], Pace::Host)?;
-    let trial = worker::join(stage, stage.luggage.program.to_owned(), &hardware, Vec::new())?;
+    let trial = worker::join(stage, &hardware)?;
     let [_, node] = &trial.machines[..] else { return expect("two machines", false, "") };
     stage.unpack(node)?;
     let has_limits = |fact: &str| {

@@ -6,16 +6,14 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use dev::components::{self, ComponentSet, Debian, tree_archive_name};
+use dev::components::{self, ComponentSet, Debian};
 use dev::machine::Lab;
-use lab::components::pack_tree;
 use lab::vm;
 
 use super::{DEFAULT_VERSION, EARLIER_VERSION};
-use crate::commands::distributions::make_packages;
-use crate::commands::packages::{DIGESTS, answer};
+use crate::commands::packages::answer;
 use crate::commands::{build, downloads};
-use crate::documents::{in_tree, write};
+use crate::documents::in_tree;
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -24,24 +22,13 @@ use crate::progress::Progress;
 pub enum Item {
     /// `node.bundle`.
     Bundle,
-    /// `node.bundle`, with the images of Flannel.
-    BundleWithNetwork,
     /// `earlier.bundle`: the bundle of the previous minor version.
     EarlierBundle,
-    /// `packages`: repositories of both versions of Kubernetes, and one with the distribution's own container runtime.
-    Packages(Debian),
     /// `updates`: a repository with the newest kernel of the security updates.
     Kernel(Debian),
-    /// `tests.bundle`: a bundle with the conformance tests.
-    Tests,
-    /// `kubeadm`: the original.
-    Reference,
-    /// `sites`: what the download servers and a release of Kubewright publish, and `publisher`, which serves it.
+    /// `sites`: what the download servers publish, and `publisher`, which serves it.
     Sites,
 }
-
-/// The host and path of the release among the sites.
-pub const RELEASE: &str = "release.example/latest";
 
 /// Builds luggage disks.
 pub struct Luggage<'a> {
@@ -65,29 +52,16 @@ impl Luggage<'_> {
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).map_err(failed)?;
         for item in items {
             match item {
-                Item::Bundle => self.bundle(DEFAULT_VERSION, &[], &directory.join("node.bundle"))?,
-                Item::BundleWithNetwork => {
-                    self.bundle(DEFAULT_VERSION, &["--network=flannel"], &directory.join("node.bundle"))?
-                }
-                Item::EarlierBundle => {
-                    self.bundle(EARLIER_VERSION, &[], &directory.join("earlier.bundle"))?
-                }
-                Item::Packages(debian) => self.packages(*debian, &directory)?,
+                Item::Bundle => self.bundle(DEFAULT_VERSION, &directory.join("node.bundle"))?,
+                Item::EarlierBundle => self.bundle(EARLIER_VERSION, &directory.join("earlier.bundle"))?,
                 Item::Kernel(debian) => self.repository(
                     *debian,
                     &directory.join("updates"),
                     &["linux-image-cloud-amd64", "security"],
                 )?,
-                Item::Tests => {
-                    self.bundle(DEFAULT_VERSION, &["--with=conformance"], &directory.join("tests.bundle"))?
-                }
-                Item::Reference => {
-                    fs::copy(self.components(DEFAULT_VERSION)?.kubeadm_reference, directory.join("kubeadm"))
-                        .map_err(failed)?;
-                }
                 Item::Sites => {
                     fs::copy(build::tool("publisher")?, directory.join("publisher")).map_err(failed)?;
-                    self.sites(&directory.join("sites"))?;
+                    downloads::publish(&self.components(DEFAULT_VERSION)?, &directory.join("sites"))?;
                 }
             }
         }
@@ -118,23 +92,8 @@ impl Luggage<'_> {
         Ok(components::ensure(&self.lab.dirs().cache, version, &mut { self.progress })?)
     }
 
-    fn sites(&self, target: &Path) -> Result<(), Error> {
-        let set = self.components(DEFAULT_VERSION)?;
-        downloads::publish(&set, target)?;
-        let (release, archive) = (target.join("files").join(RELEASE), tree_archive_name("amd64"));
-        fs::create_dir_all(&release).map_err(|source| Error::File { path: release.clone(), source })?;
-        pack_tree(&set.rootfs, &release.join(&archive))?;
-        write(&release.join(DIGESTS), &answer(Command::new("sha256sum").current_dir(&release).arg(archive))?)
-    }
-
     fn image(&self, name: &str) -> PathBuf {
         self.lab.dirs().state.join("luggage").join(format!("{name}.img"))
-    }
-
-    fn packages(&self, debian: Debian, luggage: &Path) -> Result<(), Error> {
-        let sets = [&self.components(EARLIER_VERSION)?, &self.components(DEFAULT_VERSION)?];
-        let target = make_packages(&sets, "deb", None, luggage)?;
-        self.repository(debian, &target.join("distribution"), &["containerd"])
     }
 
     fn repository(&self, debian: Debian, target: &Path, wanted: &[&str]) -> Result<(), Error> {
@@ -145,10 +104,10 @@ impl Luggage<'_> {
         answer(&mut download).map(drop)
     }
 
-    /// Creates a bundle of compiled components, with further flags.
-    pub fn bundle(&self, version: &str, flags: &[&str], target: &Path) -> Result<(), Error> {
+    /// Creates a bundle of compiled components.
+    pub fn bundle(&self, version: &str, target: &Path) -> Result<(), Error> {
         let mut create = Command::new(self.program);
         create.args(["bundle", "create", "--source", "modules", "--kubernetes-version", version, "--output"]);
-        answer(create.arg(target).args(flags)).map(drop)
+        answer(create.arg(target)).map(drop)
     }
 }

@@ -1,4 +1,4 @@
-//! Failures of real machines: a clock without a battery, a full disk, a kernel panic in the middle of an upgrade.
+//! Failures of real machines: a clock without a battery, and a kernel panic in the middle of an upgrade.
 
 use std::time::Duration;
 
@@ -15,14 +15,6 @@ use crate::fixture::eventually;
 
 /// The time at which the wrong clock starts. Services start with this time, which is then corrected as an NTP server would.
 const LONG_AGO: &str = "2024-02-29T12:00:00";
-
-/// Allocates every free block, including those reserved for root, without writing to them.
-const FILL: &str = "size=$(($(stat --file-system --format '%f*%S' /))); number=0
-    while [ $size -ge 4096 ]; do
-        fallocate --length $size /var/fill.$number 2>/dev/null && number=$((number + 1)) || size=$((size / 2))
-    done; df --output=avail /";
-/// Runs `doctor`, whose exit status must report a problem.
-const DIAGNOSE: &str = "kubewright doctor --output json; test $? != 0";
 
 const UPGRADE: &str = "systemd-run --quiet --unit upgrade kubewright upgrade apply --yes";
 /// Waits until a manifest has the new version. The manifest may have changed before this script starts.
@@ -47,15 +39,6 @@ pub fn reboot_in_the_past(stage: &Stage<'_>, claim: &Claim<'_>, machine: &Machin
     stage.switch_on(claim, machine)?;
     change_hardware(machine, &hardware).map_err(ClusterError::from)?;
     Ok(())
-}
-
-/// Fills the disk, checks that `doctor` reports it, and frees the space.
-pub fn fill_the_disk(stage: &Stage<'_>, machine: &Machine) -> Result<(), Error> {
-    stage.step(machine, "the disk is full", FILL)?;
-    let said = stage.step(machine, "doctor", DIAGNOSE);
-    stage.step(machine, "the disk has space again", "rm /var/fill.*")?;
-    let said = said?;
-    expect("doctor names the full disk", said.contains("doctor.disk-full"), &said)
 }
 
 /// Causes a kernel panic once the first component has been replaced, and boots the machine again.

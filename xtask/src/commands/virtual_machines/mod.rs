@@ -3,19 +3,13 @@
 //!
 //! Each scenario is a file; [`SCENARIOS`] lists them.
 
-mod arm64;
 mod certificates;
-mod conformance;
-mod dev_up;
 mod firewall;
-mod guarded;
 mod life;
 mod limits;
 mod luggage;
 mod misfortunes;
 mod objections;
-mod packages;
-mod patches;
 mod selinux;
 mod settled;
 mod sites;
@@ -28,9 +22,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use dev::causes::in_a_line;
+use dev::components::Debian;
 use lab::components::VIRTUAL as DISTRIBUTIONS;
 
-use super::{BUILD, DEFAULT_VERSION, build, machine_guarantees, open_lab};
+use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
 use crate::progress::Progress;
@@ -66,7 +61,6 @@ struct Scenario {
 enum Suites {
     All,
     Newest,
-    /// The kernels of later releases lack controllers of cgroup v1.
     Older,
 }
 
@@ -78,30 +72,11 @@ const SCENARIOS: &[Scenario] = &[
         run: life::short,
     },
     Scenario {
-        name: "node",
-        shows: "one machine becomes a node by a bundle, and is what it was",
-        suites: Suites::Newest,
-        run: life::one_node,
-    },
-    Scenario {
         name: "life",
         shows: "two machines with firewalls and swap space become a cluster by a bundle, meet with misfortunes, are upgraded, and are \
                 what they were",
         suites: Suites::All,
         run: life::from_bundle,
-    },
-    Scenario {
-        name: "packages",
-        shows: "two machines become a cluster by packages, with the distribution's own container runtime, reboot, are upgraded, have a \
-                full disk, and are what they were",
-        suites: Suites::All,
-        run: packages::life,
-    },
-    Scenario {
-        name: "certificates",
-        shows: "a node renews its certificates and replaces its CAs",
-        suites: Suites::Newest,
-        run: certificates::over_time,
     },
     Scenario {
         name: "selinux",
@@ -117,47 +92,17 @@ const SCENARIOS: &[Scenario] = &[
         run: selinux::permissive,
     },
     Scenario {
-        name: "guarded",
-        shows: "a worker with firewalld, AppArmor and a swap partition, then with ufw and SELinux, runs Pods that other nodes reach",
-        suites: Suites::Newest,
-        run: guarded::joins,
-    },
-    Scenario {
-        name: "patches",
-        shows: "`cluster patch` boots a new kernel on a worker, and the guide's command moves it from cgroup v1 to v2",
-        suites: Suites::Older,
-        run: patches::kernel_and_cgroups,
-    },
-    Scenario {
         name: "limits",
         shows: "containerd has its OOM score, Pods have their limit of open files, and a kernel that was installed by hand gets its reboot",
         suites: Suites::Older,
         run: limits::of_containerd_and_kernel,
-    },
-    Scenario {
-        name: "conformance",
-        shows: "the same node tests pass whether Kubewright or kubeadm has made a machine a node",
-        suites: Suites::Newest,
-        run: conformance::same_as_with_kubeadm,
-    },
-    Scenario {
-        name: "arm64",
-        shows: "an arm64 worker with Debian 12 joins an amd64 control plane, and runs Pods",
-        suites: Suites::Newest,
-        run: arm64::joins,
-    },
-    Scenario {
-        name: "dev-up",
-        shows: "`dev up` works on a host with cgroup v2 and without apt",
-        suites: Suites::Newest,
-        run: dev_up::on_another_distribution,
     },
 ];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
     let selected = arguments.parts(SCENARIOS.iter(), |it| it.name)?;
-    let only = arguments.text(SUITE.name).map(machine_guarantees::debian).transpose()?;
+    let only = arguments.text(SUITE.name).map(debian).transpose()?;
     let lab = open_lab()?;
     let program = build::chosen(&arguments)?;
     let luggage = Luggage { lab: &lab, program: &program, progress: &progress };
@@ -201,6 +146,16 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         }
     }
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Finds the Debian release for virtual machines by its suite name.
+fn debian(suite: &str) -> Result<Debian, Error> {
+    let found = DISTRIBUTIONS.into_iter().find(|debian| debian.suite == suite);
+    found.ok_or_else(|| Error::NoChoice {
+        flag: SUITE.name,
+        allowed: "trixie, bookworm",
+        value: suite.to_owned(),
+    })
 }
 
 #[cfg(test)]

@@ -11,12 +11,12 @@ use crate::commands::test::expect;
 use crate::error::Error;
 
 /// Enables SELinux as a Debian administrator would. The files are labeled before the policy is enforced.
-pub const ENFORCE: &str = r#"set -e
+const ENFORCE: &str = r#"set -e
     sed --in-place 's/^SELINUX=.*/SELINUX=enforcing/' /etc/selinux/config
     sed --in-place 's/^GRUB_CMDLINE_LINUX_DEFAULT="/&security=selinux selinux=1 /' /etc/default/grub
     update-grub 2>&1
     setfiles -F -e /proc -e /sys -e /dev -e /run -e /luggage /etc/selinux/default/contexts/files/file_contexts /"#;
-pub const IS_ENFORCING: &str = r#"test "$(getenforce)" = Enforcing"#;
+const IS_ENFORCING: &str = r#"test "$(getenforce)" = Enforcing"#;
 const IS_PERMISSIVE: &str = r#"test "$(getenforce)" = Permissive"#;
 const START: &str =
     "kubewright endpoint proxy start $(hostname --all-ip-addresses | cut --delimiter ' ' --fields 1)";

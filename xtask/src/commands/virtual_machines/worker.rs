@@ -1,7 +1,5 @@
 //! A virtual machine as the worker of a control plane in namespaces, which leaves it the processors.
 
-use std::path::PathBuf;
-
 use lab::vm::Hardware;
 use serde_json::json;
 
@@ -11,46 +9,25 @@ use crate::commands::cluster_file::trial::{ClusterSpec, Listed, Trial};
 use crate::error::Error;
 
 /// The name of the virtual machine.
-pub const WORKER: &str = "w1";
+const WORKER: &str = "w1";
 const READY: &str = "kubectl wait --for=condition=Ready node --all --timeout=380s";
 
-/// Creates the cluster with `program`. `other_bundles` are for a worker with another processor.
-pub fn join<'a>(
-    stage: &Stage<'a>,
-    program: PathBuf,
-    hardware: &Hardware,
-    other_bundles: Vec<PathBuf>,
-) -> Result<Trial<'a>, Error> {
-    let mut trial = control_plane(stage, program, None, other_bundles)?;
-    trial.add_virtual(WORKER, hardware)?;
-    apply(&trial)?;
-    Ok(trial)
-}
-
-/// Boots the machine for the control plane, and creates its bundle.
-pub fn control_plane<'a>(
-    stage: &Stage<'a>,
-    program: PathBuf,
-    network: Option<&'static str>,
-    other_bundles: Vec<PathBuf>,
-) -> Result<Trial<'a>, Error> {
+/// Creates the cluster from a bundle, with `cluster apply`.
+pub fn join<'a>(stage: &Stage<'a>, hardware: &Hardware) -> Result<Trial<'a>, Error> {
     let set = stage.luggage.components(DEFAULT_VERSION)?;
     let bundle = stage.luggage.scratch(stage.name)?.join("node.bundle");
-    let flags: Vec<&str> = network.into_iter().flat_map(|network| ["--network", network]).collect();
-    stage.luggage.bundle(DEFAULT_VERSION, &flags, &bundle)?;
-    let spec = ClusterSpec { version: set.version, bundle, other_bundles, network, ..ClusterSpec::default() };
+    stage.luggage.bundle(DEFAULT_VERSION, &bundle)?;
+    let spec = ClusterSpec { version: set.version, bundle, ..ClusterSpec::default() };
+    let program = stage.luggage.program.to_owned();
     let size = (&*stage.cluster()?.to_string(), 1, 0);
     let mut trial = Trial::begin(stage.lab, &set.rootfs, stage.progress, (program, spec), size)?;
     // The campaign removes the machines of each scenario, unless it is to keep them.
     trial.claim.keep();
-    Ok(trial)
-}
-
-/// Makes all machines nodes.
-pub fn apply(trial: &Trial<'_>) -> Result<(), Error> {
+    trial.add_virtual(WORKER, hardware)?;
     trial.describe(|_| Listed::Present)?;
     trial.apply("cluster apply", "install Kubernetes from the bundle")?;
-    trial.on_first("all nodes are Ready", READY).map(drop)
+    trial.on_first("all nodes are Ready", READY)?;
+    Ok(trial)
 }
 
 /// Moves CoreDNS to the worker. Its Service then shows whether Pods run there, and whether other nodes reach them.
