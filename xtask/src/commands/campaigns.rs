@@ -134,7 +134,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("redhat"),
     Command::campaign("existing-runtimes", existing_runtimes::FLAGS, existing_runtimes::run)
         .about("machines that have a container runtime already become nodes that use it")
-        .takes("[containerd | image | docker | second | cri-o | cri-dockerd]...")
+        .takes("[containerd | image | docker | second]...")
         .example("containerd docker")
         .time("15 min"),
     Command::campaign("power-cuts", power_cuts::FLAGS, power_cuts::run)

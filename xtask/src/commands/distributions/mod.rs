@@ -97,9 +97,8 @@ registry.k8s.io:
   mirrors: [{url: 'https://127.0.0.1:5001', username: nodes, password: 'it''s: #1'}]
   ca: /run/registry/tls.crt
 ";
-/// The state directories of package managers, podman and cri-dockerd, below `/var/lib`.
-const BOOKS: [&str; 7] =
-    ["apt", "containers/cache", "cri-dockerd", "dnf", "dpkg", "rpm", "systemd/deb-systemd-helper"];
+/// The state directories of package managers, below `/var/lib`.
+const BOOKS: [&str; 5] = ["apt", "dnf", "dpkg", "rpm", "systemd/deb-systemd-helper"];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();

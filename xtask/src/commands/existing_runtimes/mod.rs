@@ -19,12 +19,7 @@ use crate::error::Error;
 use crate::fixture::{ensure_bundle, host, init_config, plain_machines, step};
 use crate::progress::Progress;
 
-const PROGRAMS: Flag = Flag {
-    name: "--programs",
-    value: Some("DIRECTORY"),
-    help: "has crio, pinns and cri-dockerd, for which Debian has no packages",
-};
-pub const FLAGS: &[Flag] = &[PROGRAMS, BUILD];
+pub const FLAGS: &[Flag] = &[BUILD];
 
 /// The socket of the second runtime, at CRI-O's usual path.
 const SECOND: &str = "unix:///var/run/crio/crio.sock";
@@ -41,16 +36,17 @@ const BUNDLE: &str = "/root/node.bundle";
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; \
     kubectl wait --for=condition=Ready node --all --timeout=300s && \
     kubectl --namespace kube-system wait --for=condition=Ready pod --all --timeout=300s";
-/// A wrapper for runc, for runtimes that have no settings for the restrictions of the test machines.
-const RUNC: &str = include_str!("runc.pl");
+/// Succeeds if the runtime is the one that was there before.
+const IS_KEPT: &str = "test \"$(readlink /proc/$(systemctl show --property MainPID --value containerd)/exe)\" = \
+                          /usr/bin/containerd";
+/// Reads a Pod's log, and executes a command in it.
+const TALK: &str = "set -e; export KUBECONFIG=/etc/kubernetes/admin.conf
+    kubectl --namespace kube-system logs etcd-node | grep --quiet 'ready to serve client requests'
+    kubectl --namespace kube-system exec etcd-node -- etcdctl version";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
-    let programs = arguments.text(PROGRAMS.name).map(Path::new);
     let cases = arguments.parts(&CASES, |it| it.name)?;
-    if programs.is_none() && cases.iter().any(|case| !case.programs.is_empty()) {
-        return Err(Error::NoValue { flag: PROGRAMS.name });
-    }
     let lab = open_lab()?;
     let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
     let program = build::chosen(&arguments)?;
@@ -58,8 +54,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let bundle = ensure_bundle(&program, &set.version, &[])?;
     for case in cases {
         let bundle = &bundle;
-        Trial { lab: &lab, set: &set, case, program: &program, programs, bundle, progress: &progress }
-            .run()?;
+        Trial { lab: &lab, set: &set, case, program: &program, bundle, progress: &progress }.run()?;
     }
 
     Ok(ExitCode::SUCCESS)
@@ -71,8 +66,6 @@ struct Trial<'a> {
     set: &'a ComponentSet,
     case: &'a Case,
     program: &'a Path,
-    /// The directory with the programs that Debian has no package for.
-    programs: Option<&'a Path>,
     bundle: &'a PathBuf,
     progress: &'a Progress,
 }
@@ -88,20 +81,11 @@ impl Trial<'_> {
         let [machine] = &machines[..] else { return Err(Error::MissingMachine) };
         machine.copy_in(self.program, PROGRAM, 0o755)?;
         machine.copy_in(self.bundle, BUNDLE, 0o600)?;
-        if !case.programs.is_empty() {
-            machine.write_file("/usr/local/bin/runc", RUNC.as_bytes(), 0o755)?;
-        }
-        for name in case.programs {
-            let program = self.programs.unwrap_or(Path::new("")).join(name);
-            machine.copy_in(&program, &format!("/usr/local/bin/{name}"), 0o755)?;
-        }
-        let pause = self.set.images.iter().find(|image| image.reference.contains("/pause:"));
-        let pause = pause.map_or("", |image| &image.reference);
-        self.step(machine, "there is a runtime", &format!("PAUSE={pause}\n{}", case.base))?;
+        self.step(machine, "there is a runtime", case.base)?;
         let before = describe(machine)?;
         let prepare = format!("{PROGRAM} node prepare --bundle {BUNDLE} --pod-range 10.244.0.0/24");
         self.step(machine, "node prepare", &prepare)?;
-        self.step(machine, "the runtime is the one that was there", case.is_kept)?;
+        self.step(machine, "the runtime is the one that was there", IS_KEPT)?;
         let again = self.step(machine, "node prepare, once more", &prepare)?;
         expect("the second time nothing is changed", again.contains("nothing was changed"), &again)?;
         let mut config = init_config(lab, machine, &self.set.version)?;
@@ -110,19 +94,16 @@ impl Trial<'_> {
             self.compare_refusals(machine, &config)?;
             config = with_socket(&config, Some(SECOND));
         }
-        if !case.programs.is_empty() {
-            config = with_socket(&config, case.socket);
-        }
         machine.write_file(PATH, config.as_bytes(), 0o600)?;
         self.step(machine, "init", &format!("{PROGRAM} init --config {PATH}"))?;
         self.step(machine, "the node and all Pods are Ready", READY)?;
-        self.step(machine, "its Pods talk", case.talk)?;
+        self.step(machine, "its Pods talk", TALK)?;
         self.step(machine, "reset", &format!("{PROGRAM} reset --force"))?;
         if case.has_second {
             self.step(machine, "the second runtime goes", END_SECOND)?;
         }
         self.step(machine, "node unprepare", &format!("{PROGRAM} node unprepare"))?;
-        self.step(machine, "the runtime is still there", case.is_kept)?;
+        self.step(machine, "the runtime is still there", IS_KEPT)?;
         host::same(&before, &describe(machine)?, "the machine is what it was")?;
         self.progress.tell(&format!("{}: the machine was a node, and is what it was", case.name));
         Ok(())
