@@ -19,7 +19,6 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("upgrade-times", upgrade_times::FLAGS, upgrade_times::run)
         .about("clusters upgraded by kubeadm and Kubewright in turn, while a client writes")
         .results("Upgrades")
-        .takes("[ours | reference]")
         .example("--from v1.36.8 --pairs 1"),
     Command::campaign("upgrade-faults", upgrade_faults::FLAGS, upgrade_faults::run)
         .about("upgrades that fail, and upgrades killed at every recorded change")

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use dev::components::{ensure, ensure_flannel};
+use dev::components::ensure;
 use lab::components::{default_cache_dir, ensure_oldest_upgrade, ensure_reference};
 
 use super::{DEFAULT_VERSION, VERSION};
@@ -10,13 +10,10 @@ use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
 use crate::progress::Progress;
 
-pub const FLAGS: &[Flag] = &[VERSION, REFERENCE, FLANNEL, OLDEST];
+pub const FLAGS: &[Flag] = &[VERSION, REFERENCE, OLDEST];
 
 const REFERENCE: Flag =
     Flag { name: "--reference", value: None, help: "only the reference kubeadm, for comparisons" };
-const FLANNEL: Flag =
-    Flag { name: "--flannel", value: None, help: "only the images of the Pod network Flannel" };
-
 const OLDEST: Flag = Flag {
     name: "--oldest-upgrade",
     value: None,
@@ -28,8 +25,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let version = arguments.text(VERSION.name).unwrap_or(DEFAULT_VERSION);
     if arguments.has(REFERENCE.name) {
         println!("{}", ensure_reference(&default_cache_dir(), version, &mut &progress)?.display());
-    } else if arguments.has(FLANNEL.name) {
-        println!("{:#?}", ensure_flannel(&default_cache_dir(), version, &mut &progress)?);
     } else if arguments.has(OLDEST.name) {
         println!("{:#?}", ensure_oldest_upgrade(&default_cache_dir(), &mut &progress)?);
     } else {

@@ -16,8 +16,7 @@ use crate::commands::{BUILD, Ground, build};
 use crate::documents::{read, write};
 use crate::error::Error;
 
-const STEPS: Flag = Flag { name: "--steps", value: Some("N"), help: "stop after so many changes" };
-pub const FLAGS: &[Flag] = &[STEPS, BUILD];
+pub const FLAGS: &[Flag] = &[BUILD];
 
 const NAME: &str = "cluster-changes";
 const TABLE: &str = include_str!("changes.toml");
@@ -88,7 +87,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     beside_file(&trial, &table.before)?;
     write(&trial.file(), &(table.file + SETTINGS))?;
     trial.apply("two hosts become a cluster", "create the cluster")?;
-    for change in table.change.iter().take(arguments.count(STEPS.name, usize::MAX)?) {
+    for change in &table.change {
         let fields = change.fields.join(", ");
         make(&trial, change)?;
         progress.tell(&format!("{fields}: {:?}; restarted: {:?}", change.outcome, change.restarts));

@@ -19,9 +19,7 @@ use crate::progress::Progress;
 
 const HOSTS: Flag =
     Flag { name: "--hosts", value: Some("N"), help: "how many there are, at most 250 (default: 100)" };
-const NAME: Flag =
-    Flag { name: "--name", value: Some("NAME"), help: "name of the test cluster (default: many-hosts)" };
-pub const FLAGS: &[Flag] = &[HOSTS, NAME, BUILD];
+pub const FLAGS: &[Flag] = &[HOSTS, BUILD];
 
 /// A directory of the machine that is not on an overlay, because the hosts are overlays.
 const PLACE: &str = "/var/lib/containerd/hosts";
@@ -108,7 +106,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let number = arguments.count(HOSTS.name, 100_usize)?.min(250);
     let program = build::chosen(&arguments)?;
     let rootfs = components::ensure_debian(&lab.dirs().cache, Debian::USUAL, &mut &progress)?;
-    let cluster = arguments.text(NAME.name).unwrap_or("many-hosts").parse()?;
+    let cluster = "many-hosts".parse()?;
     let (_claim, machines) = plain_machines(&lab, &rootfs, &cluster, &["ground"])?;
     let Some(machine) = machines.first() else { return Err(Error::MissingMachine) };
     machine.copy_in(&program, "/usr/local/bin/kubewright", 0o755)?;

@@ -7,7 +7,6 @@ mod rules;
 
 use std::collections::VecDeque;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
 
 use dev::machine::default_state_dir;
 use lab::random::Random;
@@ -34,15 +33,11 @@ const STEPS: Flag = Flag {
     value: Some("NUMBER"),
     help: "random steps of each life (default: 30, or 0 with --replay)",
 };
-const MINUTES: Flag =
-    Flag { name: "--minutes", value: Some("NUMBER"), help: "begin no random step after this time" };
 const REPLAY: Flag =
     Flag { name: "--replay", value: Some("STEPS"), help: "begin with these steps, separated by commas" };
-const WITHOUT: Flag =
-    Flag { name: "--without", value: Some("OPERATIONS"), help: "never choose these, separated by commas" };
 const RESUME: Flag =
     Flag { name: "--resume", value: None, help: "go on with the kept cluster of the same kind and seed" };
-pub const FLAGS: &[Flag] = &[SEED, STEPS, MINUTES, REPLAY, WITHOUT, KEEP, RESUME, VERBOSE, BUILD];
+pub const FLAGS: &[Flag] = &[SEED, STEPS, REPLAY, KEEP, RESUME, VERBOSE, BUILD];
 
 /// What all lives of a run share.
 struct Run<'a> {
@@ -51,12 +46,10 @@ struct Run<'a> {
     supplies: Supplies,
     progress: Progress,
     random_steps: usize,
-    time: Duration,
 }
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let left_out = arguments.text(WITHOUT.name).unwrap_or_default().split_terminator(',');
-    let (rules, progress) = (Rules::read()?.without(left_out)?, Progress::begin());
+    let (rules, progress) = (Rules::read()?, Progress::begin());
     let find = |word: &String| {
         rules.clusters.get_key_value(word).ok_or_else(|| Error::UnexpectedWord { word: word.clone() })
     };
@@ -69,7 +62,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let seeds = arguments.number(SEED.name, 1_u32)?..=u32::MAX;
     let run = &Run {
         random_steps: arguments.number(STEPS.name, if arguments.has(REPLAY.name) { 0 } else { 30 })?,
-        time: Duration::from_mins(arguments.count(MINUTES.name, u16::MAX)?.into()),
         supplies: Supplies::provide(build::chosen(&arguments)?, &needs, &progress)?,
         arguments: &arguments,
         rules: &rules,
@@ -121,15 +113,14 @@ impl Run<'_> {
 
     /// Takes the replayed steps, random ones, and an ending, up to the first failure.
     fn walk(&self, name: &str, life: &mut Life<'_>, seed: u32, tried: &mut Vec<String>) -> Result<(), Error> {
-        let (begin, mut random, mut due) =
-            (Instant::now(), Random::new(seed.into()), replayed(self.arguments));
+        let (mut random, mut due) = (Random::new(seed.into()), replayed(self.arguments));
         let mut coverage = Coverage::default();
         let end = tried.len() + due.len() + self.random_steps;
         if tried.is_empty() || due.is_empty() {
             life.check()?;
         }
         loop {
-            if due.is_empty() && tried.len() < end && begin.elapsed() < self.time {
+            if due.is_empty() && tried.len() < end {
                 due = self.choose(&coverage, &life.model, &mut random)?;
             }
             if due.is_empty() {

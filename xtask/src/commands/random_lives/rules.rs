@@ -93,14 +93,6 @@ impl Rules {
         read_toml(&in_tree("tests/random-lives/rules.toml"))
     }
 
-    /// Leaves out some operations.
-    pub fn without<'a>(mut self, operations: impl Iterator<Item = &'a str>) -> Result<Self, Error> {
-        for name in operations {
-            self.operations.remove(name).ok_or_else(|| Error::UnexpectedWord { word: name.to_owned() })?;
-        }
-        Ok(self)
-    }
-
     /// The row of a step, which is the name of an operation, or `operation:snapshot`.
     pub fn operation(&self, step: &str) -> Result<&Operation, Error> {
         self.operations.get(split(step).0).ok_or_else(|| Error::UnexpectedWord { word: step.to_owned() })

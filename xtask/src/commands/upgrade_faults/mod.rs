@@ -31,7 +31,6 @@ pub const FLAGS: &[Flag] = &[
         value: Some("N"),
         help: "before the point of no return, kill at recorded changes and at each N-th other mutation (default: 1)",
     },
-    Flag { name: "--kills", value: None, help: "only kill upgrades, and leave out the other faults" },
     Flag {
         name: "--program",
         value: Some("FILE"),
@@ -60,9 +59,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     };
     let make = || Stage::new(&lab, &earlier, &later, &program);
     let mut stage = make()?;
-    if !arguments.has("--kills") {
-        FAULTS.iter().try_for_each(|fault| meet(&mut stage, fault, &tell))?;
-    }
+    FAULTS.iter().try_for_each(|fault| meet(&mut stage, fault, &tell))?;
 
     let every = arguments.count("--every", 1_usize)?;
     let (trace, recorded_here) = unbroken(&mut stage)?;

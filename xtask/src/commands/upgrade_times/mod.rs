@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use dev::components;
 
 use super::bench::floor;
-use super::bench::pairs::{self, Arm, Pair};
+use super::bench::pairs::{self, Pair};
 use super::bench::statistics::{Ratio, Summary};
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
@@ -43,7 +43,6 @@ const QUANTITIES: [(&str, &str); 4] = [
 ];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let alone = arguments.part([("ours", Arm::Ours), ("reference", Arm::Reference)], |it| it.0)?;
     let progress = Progress::begin();
     let mut tell = |line: &str| progress.tell(line);
     let lab = open_lab()?;
@@ -60,11 +59,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         workers: arguments.number("--workers", 2)?,
         outcome: RefCell::default(),
     };
-    if let Some((_, arm)) = alone {
-        let sample = stand.upgrade(arm, &mut tell)?;
-        tell(&format!("{arm}: {sample:.1?}"));
-        return Ok(ExitCode::SUCCESS);
-    }
     let mut lines = |line: &str| progress.tell(line);
     let measured =
         pairs::measure(arguments.count("--pairs", 5)?, &mut tell, |arm| stand.upgrade(arm, &mut lines))?;
