@@ -11,5 +11,4 @@
 pub mod cluster;
 pub mod components;
 pub mod machine;
-pub mod random;
 pub mod vm;

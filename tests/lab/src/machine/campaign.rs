@@ -13,7 +13,6 @@ use dev::machine::{ClusterName, DownError, ExecError, Lab, LabError, THIS_PROGRA
 use dev::progress::Progress;
 
 use super::host_view::{HostView, ViewError};
-use crate::random::Random;
 
 /// The longest that `down` may take on a busy host.
 const DOWN_LIMIT: Duration = Duration::from_secs(60);
@@ -107,7 +106,7 @@ struct Unbroken {
 
 /// Runs a campaign.
 pub fn run(campaign: &Campaign<'_>, progress: &mut dyn Progress) -> Result<(), CampaignError> {
-    let mut random = Random::new(campaign.seed);
+    let mut random = fastrand::Rng::with_seed(campaign.seed);
     progress.tell(&format!("campaign: {} kills, seed {}", campaign.kills, campaign.seed));
     // `ip` creates a permanent mount along with a host's first namespace, so do one full run before taking
     // the baseline.
@@ -115,10 +114,10 @@ pub fn run(campaign: &Campaign<'_>, progress: &mut dyn Progress) -> Result<(), C
     let unbroken = campaign.run_unbroken(progress)?;
     let before = HostView::observe(campaign.lab)?;
     for kill in 1..=campaign.kills {
-        let lines = random.below(unbroken.lines + 1);
+        let lines = random.usize(..=unbroken.lines);
         // Prefer short delays, because most resources are created soon after they are recorded.
-        let delay = unbroken.took.mul_f64(random.fraction() * random.fraction());
-        let moment = if random.fraction() < 0.5 { Moment::Any } else { Moment::WithinCommand };
+        let delay = unbroken.took.mul_f64(random.f64() * random.f64());
+        let moment = if random.bool() { Moment::Any } else { Moment::WithinCommand };
         let hit = campaign.kill_up(lines, delay, moment)?;
         let point = format!("after {lines} lines and {:.0} ms, {hit}", delay.as_secs_f64() * 1000.0);
         let sequel = match kill % 4 {
@@ -130,7 +129,7 @@ pub fn run(campaign: &Campaign<'_>, progress: &mut dyn Progress) -> Result<(), C
             Sequel::Down => {}
             Sequel::KilledDown => {
                 let mut down = campaign.start(campaign.down)?;
-                std::thread::sleep(Duration::from_secs(1).mul_f64(random.fraction()));
+                std::thread::sleep(Duration::from_secs(1).mul_f64(random.f64()));
                 campaign.end(&mut down, campaign.down)?;
             }
             Sequel::Resume => {

@@ -39,7 +39,7 @@ impl Reader {
             let _ = writeln!(text, "{name}: {value}");
         };
         line("version", format!("{:?}", tbs.version()));
-        line("serial number", hex(tbs.serial_number().as_bytes()));
+        line("serial number", hex::encode(tbs.serial_number().as_bytes()));
         line("issuer", name(tbs.issuer()));
         let validity = tbs.validity();
         let seconds = |time: &x509_cert::time::Time| {
@@ -80,7 +80,7 @@ impl Reader {
                         extensions.iter().map(|it| format!("extension: {}", self.describe_extension(it))),
                     );
                 } else {
-                    lines.push(hex(value.value()));
+                    lines.push(hex::encode(value.value()));
                 }
             }
         }
@@ -117,7 +117,7 @@ impl Reader {
             }),
             _ => None,
         };
-        format!("{}{critical}: {}", extension.extn_id, told.unwrap_or_else(|| hex(value)))
+        format!("{}{critical}: {}", extension.extn_id, told.unwrap_or_else(|| hex::encode(value)))
     }
 
     /// Describes a key identifier by the file of the certificate that has it, or in hex if there is none.
@@ -132,7 +132,7 @@ impl Reader {
         };
         let known = self.authorities.iter().find(|(certificate, _)| of(certificate));
         known.map_or_else(
-            || format!("identifier {}", hex(identifier)),
+            || format!("identifier {}", hex::encode(identifier)),
             |(_, path)| format!("identifier of {} bytes, that of {path}", identifier.len()),
         )
     }
@@ -140,7 +140,7 @@ impl Reader {
 
 /// Formats a distinguished name together with its DER encoding, because the string types and their order matter too.
 fn name(name: &x509_cert::name::Name) -> String {
-    format!("{name} ({})", name.to_der().map_or_else(|error| error.to_string(), |der| hex(&der)))
+    format!("{name} ({})", name.to_der().map_or_else(|error| error.to_string(), hex::encode))
 }
 
 fn alternative_name(name: &GeneralName) -> String {
@@ -151,7 +151,10 @@ fn alternative_name(name: &GeneralName) -> String {
                 bytes if bytes.len() == 4 => <[u8; 4]>::try_from(bytes).ok().map(IpAddr::from),
                 bytes => <[u8; 16]>::try_from(bytes).ok().map(IpAddr::from),
             };
-            address.map_or_else(|| format!("IP:{}", hex(bytes.as_bytes())), |address| format!("IP:{address}"))
+            address.map_or_else(
+                || format!("IP:{}", hex::encode(bytes.as_bytes())),
+                |address| format!("IP:{address}"),
+            )
         }
         other => format!("{other:?}"),
     }
@@ -179,8 +182,4 @@ fn told_beginning(seconds: i64) -> String {
 fn minutes(seconds: i64) -> String {
     let minutes = seconds.div_euclid(60);
     format!("{}h{}m", minutes / 60, minutes % 60)
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -85,7 +85,7 @@ impl PublicKey {
     /// The SHA-256 hash with which joining nodes pin the key.
     pub fn fingerprint(&self) -> String {
         let bytes = self.info.as_deref().unwrap_or(&self.raw);
-        digest(&SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(digest(&SHA256, bytes))
     }
 
     /// Whether `signature` over `message` was made with this key.

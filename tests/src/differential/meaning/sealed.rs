@@ -7,7 +7,7 @@ const KEY_DIGITS: usize = 64;
 /// Finds the strings of 64 hex digits, which may be keys, and decodes them.
 pub fn find_keys(text: &str) -> Vec<Vec<u8>> {
     let words = text.split(|character: char| !character.is_ascii_hexdigit());
-    words.filter(|word| word.len() == KEY_DIGITS).filter_map(parse_hex).collect()
+    words.filter(|word| word.len() == KEY_DIGITS).filter_map(|word| hex::decode(word).ok()).collect()
 }
 
 /// Decrypts a value, or returns `None` if the key does not fit.
@@ -18,11 +18,6 @@ pub fn open(sealed: &[u8], key: &[u8]) -> Option<String> {
     let mut rest = rest.to_vec();
     let content = key.open_in_place(nonce, Aad::empty(), &mut rest).ok()?;
     String::from_utf8(content.to_vec()).ok()
-}
-
-fn parse_hex(digits: &str) -> Option<Vec<u8>> {
-    let pairs = (0..digits.len()).step_by(2);
-    pairs.map(|index| u8::from_str_radix(digits.get(index..index + 2)?, 16).ok()).collect()
 }
 
 #[cfg(test)]

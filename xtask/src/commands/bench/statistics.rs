@@ -45,10 +45,10 @@ impl Ratio {
         }
         let ratios: Vec<f64> = pairs.iter().map(|(reference, ours)| ours / reference).collect();
         let median = Summary::of(&ratios)?.median;
-        let mut draw = Draw::new();
+        // The seed is fixed, so that the same measurements give the same document.
+        let mut random = fastrand::Rng::with_seed(1);
         let resampled = || {
-            let sample: Vec<f64> =
-                ratios.iter().filter_map(|_| ratios.get(draw.below(ratios.len())).copied()).collect();
+            let sample: Vec<f64> = ratios.iter().filter_map(|_| random.choice(&ratios).copied()).collect();
             Summary::of(&sample).map(|summary| summary.median)
         };
         let mut medians: Vec<f64> = std::iter::repeat_with(resampled).take(RESAMPLES).flatten().collect();
@@ -62,25 +62,6 @@ fn quantile(sorted: &[f64], share: f64) -> Option<f64> {
     let place = share * sorted.len().checked_sub(1)? as f64;
     let (below, above) = (sorted.get(place.floor() as usize)?, sorted.get(place.ceil() as usize)?);
     Some(below + (above - below) * place.fract())
-}
-
-/// A random generator (SplitMix64) with a fixed seed, so that the same measurements give the same document.
-struct Draw(u64);
-
-impl Draw {
-    fn new() -> Draw {
-        Draw(0x6b75_6265)
-    }
-
-    fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^= mixed >> 31;
-        // The bias of the remainder is below one in 2^58 for any series measured here.
-        (mixed % end.max(1) as u64) as usize
-    }
 }
 
 #[cfg(test)]
@@ -138,15 +119,5 @@ mod tests {
     fn the_same_pairs_give_the_same_interval() {
         let pairs = [(1.0, 0.4), (1.0, 0.6), (1.0, 0.5), (1.0, 0.9)];
         assert_eq!(Ratio::of(&pairs), Ratio::of(&pairs));
-    }
-
-    #[test]
-    fn draws_reach_every_place() {
-        let mut draw = Draw::new();
-        let mut seen = [0; 5];
-        for _ in 0..1000 {
-            seen[draw.below(5)] += 1;
-        }
-        assert!(seen.iter().all(|count| *count > 100), "{seen:?}");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lab::random::Random;
+use fastrand::Rng;
 
 use super::model::Model;
 use super::rules::{Operation, Rules, split};
@@ -23,7 +23,7 @@ impl Coverage {
     }
 
     /// Chooses the next step. The more new pairs it makes, the more likely it is.
-    pub fn choose(&self, model: &Model, rules: &Rules, random: &mut Random) -> Option<String> {
+    pub fn choose(&self, model: &Model, rules: &Rules, random: &mut Rng) -> Option<String> {
         let choices = model.choices(rules);
         let lots = choices.iter().flat_map(|(name, row, steps)| {
             let new = self
@@ -33,8 +33,8 @@ impl Coverage {
             std::iter::repeat_n(steps, 1 + WEIGHT_OF_A_PAIR * new.min(MOST_PAIRS))
         });
         let lots: Vec<_> = lots.collect();
-        let steps = lots.get(random.below(lots.len()))?;
-        steps.get(random.below(steps.len())).cloned()
+        let steps = random.choice(lots)?;
+        random.choice(steps).cloned()
     }
 }
 
@@ -51,7 +51,8 @@ mod tests {
 
     #[test]
     fn lives_never_get_stuck_and_reach_every_operation() {
-        let (rules, mut coverage, mut random) = (Rules::read().unwrap(), Coverage::default(), Random::new(1));
+        let (rules, mut coverage, mut random) =
+            (Rules::read().unwrap(), Coverage::default(), Rng::with_seed(1));
         for shape in rules.clusters.values().cycle().take(40) {
             let mut model = Model::new(shape.facts.clone());
             for _ in 0..30 {

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::process::ExitCode;
 
 use dev::machine::default_state_dir;
-use lab::random::Random;
+use fastrand::Rng;
 
 use self::coverage::Coverage;
 use self::life::Life;
@@ -113,7 +113,7 @@ impl Run<'_> {
 
     /// Takes the replayed steps, random ones, and an ending, up to the first failure.
     fn walk(&self, name: &str, life: &mut Life<'_>, seed: u32, tried: &mut Vec<String>) -> Result<(), Error> {
-        let (mut random, mut due) = (Random::new(seed.into()), replayed(self.arguments));
+        let (mut random, mut due) = (Rng::with_seed(seed.into()), replayed(self.arguments));
         let mut coverage = Coverage::default();
         let end = tried.len() + due.len() + self.random_steps;
         if tried.is_empty() || due.is_empty() {
@@ -125,7 +125,7 @@ impl Run<'_> {
             }
             if due.is_empty() {
                 let endings = life.model.endings(self.rules);
-                due = endings.get(random.below(endings.len())).cloned().unwrap_or_default().into();
+                due = random.choice(endings).unwrap_or_default().into();
             }
             let Some(step) = due.pop_front() else { return Ok(()) };
             let (row, before) = (self.rules.operation(&step)?, life.model.clone());
@@ -150,7 +150,7 @@ impl Run<'_> {
         &self,
         coverage: &Coverage,
         model: &Model,
-        random: &mut Random,
+        random: &mut Rng,
     ) -> Result<VecDeque<String>, Error> {
         let Some(chosen) = coverage.choose(model, self.rules, random) else {
             return Ok(VecDeque::new());
