@@ -48,6 +48,8 @@ pub enum Error {
     #[error(transparent)]
     HostPackages(#[from] dev::components::HostPackagesError),
     #[error(transparent)]
+    Files(#[from] dev::components::files::FileError),
+    #[error(transparent)]
     Name(#[from] NameError),
     #[error(transparent)]
     Lab(#[from] LabError),

@@ -2,7 +2,6 @@
 //! its etcd member is still a learner.
 
 use std::process::ExitCode;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use dev::cluster::kubeadm_config::PATH;
@@ -14,7 +13,7 @@ use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
-use crate::fixture::prepared_machines;
+use crate::fixture::{on_each, prepared_machines};
 use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] =
@@ -46,20 +45,14 @@ fn play(cluster: &Cluster<'_>, number: usize, progress: &Progress) -> Result<(),
     let joining = cluster.machines().get(1..).unwrap_or_default();
     let victim = joining.get(number % joining.len().max(1)).unwrap_or(cluster.first()?);
     let begin = Instant::now();
-    thread::scope(|scope| {
-        let join = |machine: &Machine| {
-            if machine.name() == victim.name() {
-                join_and_die(cluster, machine, &ticket)
-            } else {
-                Ok(cluster.join(machine, &ticket).map(drop)?)
-            }
-        };
-        let threads: Vec<_> = joining.iter().map(|machine| scope.spawn(move || join(machine))).collect();
-        let ended = threads
-            .into_iter()
-            .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-        ended.collect::<Result<Vec<_>, Error>>()
-    })?;
+    let ended = on_each(joining, |machine| {
+        if machine.name() == victim.name() {
+            join_and_die(cluster, machine, &ticket)
+        } else {
+            Ok(cluster.join(machine, &ticket).map(drop)?)
+        }
+    });
+    ended.into_iter().collect::<Result<(), _>>()?;
     progress.tell(&format!("{number}: {victim} was killed; the others joined in {:.1?}", begin.elapsed()));
     let members = cluster.etcd_members()?;
     let voters = members.iter().filter(|member| member.votes()).count();

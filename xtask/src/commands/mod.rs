@@ -52,7 +52,7 @@ mod zone_loss;
 pub use bench::BenchError;
 use dev::components::ComponentSet;
 use dev::machine::Lab;
-pub use packages::answer;
+pub use packages::{answer, digest_of};
 pub use test::expect;
 
 use crate::arguments::{Arguments, Flag};

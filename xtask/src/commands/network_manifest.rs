@@ -5,6 +5,7 @@ use std::process::{Command, ExitCode};
 use super::go_tool::download;
 use super::packages::answer;
 use crate::arguments::{Arguments, Flag};
+use crate::commands::digest_of;
 use crate::documents::{in_tree, read, write};
 use crate::error::Error;
 use crate::fixture::Tool;
@@ -50,11 +51,10 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ["calico", version, file] => ("calico", version, file.to_owned()),
         _ => return Err(Error::UnexpectedWord { word: words.join(" ") }),
     };
-    let digest = answer(Command::new("sha256sum").arg(&file))?;
-    let digest = digest.split_whitespace().next().unwrap_or_default();
+    let digest = digest_of(&file)?;
     let table = in_tree(DIRECTORY).join("manifests.tsv");
     let text: String =
-        read(&table)?.lines().map(|row| with_version(row, network, version, digest) + "\n").collect();
+        read(&table)?.lines().map(|row| with_version(row, network, version, &digest) + "\n").collect();
     write(&table, &text)?;
     println!("{network} {version} {digest}");
     if network == "flannel" {

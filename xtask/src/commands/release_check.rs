@@ -7,7 +7,7 @@ use std::process::{Command, ExitCode};
 use dev::machine::default_state_dir;
 use serde_json::Value;
 
-use super::{BUILD, answer, build, expect};
+use super::{BUILD, answer, build, digest_of, expect};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::write;
 use crate::error::Error;
@@ -59,8 +59,7 @@ fn copy_to_state(program: &Path) -> Result<PathBuf, Error> {
     let is_current =
         about["gitTreeState"] == "clean" && about["gitCommit"].as_str().is_some_and(build::has_sources_of);
     expect("the binary was built from the committed sources of this checkout", is_current, &version)?;
-    let digest: String = answer(Command::new("sha256sum").arg(program))?.chars().take(64).collect();
-    let directory = default_state_dir().join("release-check").join(digest);
+    let directory = default_state_dir().join("release-check").join(digest_of(program)?);
     let copy = directory.join("kubewright");
     let copied = fs::create_dir_all(&directory).and_then(|()| fs::copy(program, &copy));
     copied.map_err(|source| Error::File { path: copy.clone(), source })?;

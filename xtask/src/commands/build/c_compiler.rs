@@ -1,11 +1,11 @@
 //! The C compiler for releases: one pinned version of zig for all targets but Windows, so that builds are reproducible.
 
 use std::fs;
-use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use dev::components::files;
 use lab::components::default_cache_dir;
 
 use super::sources;
@@ -73,17 +73,10 @@ fn ensure() -> Result<PathBuf, Error> {
     }
     eprintln!("the C compiler zig is missing; pip fetches it (100 MB)");
     let partial = directory.with_extension("partial");
-    let failed = |path: &Path| {
-        let path = path.to_owned();
-        move |source: io::Error| Error::File { path, source }
-    };
     // pip would keep the files of a killed run, even incomplete ones.
-    if partial.exists() {
-        fs::remove_dir_all(&partial).map_err(failed(&partial))?;
-    }
-    fs::create_dir_all(&partial).map_err(failed(&partial))?;
+    files::remove_directory(&partial)?;
     let requirements = partial.join("zig.txt");
-    fs::write(&requirements, REQUIREMENTS).map_err(failed(&requirements))?;
+    files::write(&requirements, REQUIREMENTS)?;
     let mut pip = Command::new("python3");
     pip.args(PIP).arg(&requirements).arg("--target").arg(&partial);
     let command = || format!("python3 {} {}", PIP.join(" "), requirements.display());
@@ -91,7 +84,7 @@ fn ensure() -> Result<PathBuf, Error> {
     if !status.success() {
         return Err(Error::BuildFailed { command: command() });
     }
-    fs::rename(&partial, &directory).map_err(failed(&directory))?;
+    files::rename(&partial, &directory)?;
     Ok(zig)
 }
 

@@ -1,11 +1,11 @@
 //! Machines with nothing but a distribution and an SSH server, and the file that makes them a cluster.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use dev::cluster::{CONFLIST, IpFamilies, render_conflist};
+use dev::components::files;
 use dev::machine::{Claim, ClusterName, Lab, Machine};
 use lab::vm::{Hardware, add_virtual};
 
@@ -85,11 +85,8 @@ impl<'a> Trial<'a> {
         (name, control_planes, workers): (&str, usize, usize),
     ) -> Result<Self, Error> {
         let place = lab.dirs().state.join(format!("{name}.files"));
-        let failed = |source| Error::File { path: place.clone(), source };
-        if place.exists() {
-            fs::remove_dir_all(&place).map_err(failed)?;
-        }
-        fs::create_dir_all(&place).map_err(failed)?;
+        files::remove_directory(&place)?;
+        files::create_directory(&place)?;
         let names: Vec<String> = (1..=control_planes)
             .map(|number| format!("cp{number}"))
             .chain((1..=workers).map(|number| format!("w{number}")))
@@ -111,8 +108,7 @@ impl<'a> Trial<'a> {
 
     /// Removes the machines and the files of the trial.
     pub fn end(self) -> Result<(), Error> {
-        let place = self.place;
-        fs::remove_dir_all(&place).map_err(|source| Error::File { path: place, source })
+        Ok(files::remove_directory(&self.place)?)
     }
 
     /// The path of the cluster file.
@@ -161,7 +157,7 @@ impl<'a> Trial<'a> {
                 machine.addresses().v4
             ));
         }
-        fs::write(self.file(), text).map_err(|source| Error::File { path: self.file(), source })
+        write(&self.file(), &text)
     }
 
     /// The command `cluster apply` for the cluster file.

@@ -4,12 +4,11 @@
 //! All machines run Debian. They simulate what distinguishes a family: the package manager with its repositories,
 //! `/etc/os-release`, and whether `/usr` is writable.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use dev::cluster::kubeadm_config::PATH;
-use dev::components::{self, ComponentSet, Debian};
+use dev::components::{self, ComponentSet, Debian, files};
 use dev::machine::{Lab, Machine};
 
 use super::go_tool::GoTool;
@@ -107,11 +106,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
     let program = build::chosen(&arguments)?;
     let work = lab.dirs().state.join("families");
-    let failed = |source| Error::File { path: work.clone(), source };
-    if work.exists() {
-        fs::remove_dir_all(&work).map_err(failed)?;
-    }
-    fs::create_dir_all(&work).map_err(failed)?;
+    files::remove_directory(&work)?;
+    files::create_directory(&work)?;
     let bundle = ensure_bundle(&program, &set.version, &[])?;
     let packages = make_packages(&[&set], "deb rpm", Some(&CRICTL.ensure()?), &work)?;
     for family in families {
@@ -126,7 +122,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         }
         .run()?;
     }
-    fs::remove_dir_all(&work).map_err(failed)?;
+    files::remove_directory(&work)?;
     Ok(ExitCode::SUCCESS)
 }
 

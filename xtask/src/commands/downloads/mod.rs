@@ -13,6 +13,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Instant;
 
+use dev::components::files;
 use dev::components::{ComponentSet, Image};
 use serde_json::Value;
 use upstream::containerd::LONG_TERM;
@@ -24,6 +25,7 @@ use super::packages::answer;
 use super::test::expect;
 use super::{BUILD, Ground, build};
 use crate::arguments::{Arguments, Flag};
+use crate::commands::digest_of;
 use crate::error::Error;
 
 pub const FLAGS: &[Flag] = &[BUILD];
@@ -42,9 +44,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let (program, publisher) = (build::chosen(&arguments)?, build::tool("publisher")?);
     let place = lab.dirs().state.join("downloads");
     let failed = |source| Error::File { path: place.clone(), source };
-    if place.exists() {
-        fs::remove_dir_all(&place).map_err(failed)?;
-    }
+    files::remove_directory(&place)?;
     publish(set, &place)?;
     progress.tell("the sites of the projects are there");
     readme::follow(&ground, &program, &place)?;
@@ -87,7 +87,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     expect("its signatures are proven without a network", told.contains("signed by"), &told)?;
     expect("what has no signature is listed", told.contains("Not signed:"), &told)?;
     offline::become_node(lab, set, &bundle, progress)?;
-    fs::remove_dir_all(&place).map_err(failed)?;
+    files::remove_directory(&place)?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -99,7 +99,10 @@ pub fn publish(set: &ComponentSet, place: &Path) -> Result<(), Error> {
         copy(program, &place.join(&kubernetes).join(program.file_name().unwrap_or_default()))?;
     }
     let minor = set.version.trim_start_matches('v').rsplit_once('.').map_or("", |(minor, _)| minor);
-    write(&place.join(format!("files/dl.k8s.io/release/stable-{minor}.txt")), format!("{}\n", set.version))?;
+    files::write(
+        &place.join(format!("files/dl.k8s.io/release/stable-{minor}.txt")),
+        format!("{}\n", set.version),
+    )?;
     let at = |path: &str| place.join("files").join(path.replace("{architecture}", architecture));
     copy(&set.runc, &at(RUNC))?;
     publish_containerd(place, architecture)?;
@@ -107,11 +110,10 @@ pub fn publish(set: &ComponentSet, place: &Path) -> Result<(), Error> {
     pack(&at(CNI_PLUGINS), &plugins, &["./bridge", "./host-local", "./loopback", "./portmap", "./ptp"])?;
     let mut pins = String::new();
     for (project, path) in [("runc", RUNC), ("cni-plugins", CNI_PLUGINS)] {
-        let digest = answer(Command::new("sha256sum").arg(at(path)))?;
-        let digest = digest.split_whitespace().next().unwrap_or_default();
+        let digest = digest_of(at(path))?;
         pins.push_str(&format!("{project} 9.9.9 {architecture} {digest}\n"));
     }
-    write(&place.join("pins"), pins)?;
+    files::write(&place.join("pins"), pins)?;
     set.images.iter().filter(|image| image.of_nodes).try_for_each(|image| publish_image(image, place))
 }
 
@@ -172,23 +174,13 @@ fn publish_image(image: &Image, place: &Path) -> Result<(), Error> {
 }
 
 fn pack(archive: &Path, directory: &Path, files: &[&str]) -> Result<(), Error> {
-    make_room(archive)?;
+    files::create_parent(archive)?;
     let mut tar = Command::new("tar");
     tar.args(["--create", "--use-compress-program", "gzip -1", "--file"]).arg(archive);
     answer(tar.arg("--directory").arg(directory).args(files)).map(drop)
 }
 
 fn copy(source: &Path, target: &Path) -> Result<(), Error> {
-    make_room(target)?;
+    files::create_parent(target)?;
     fs::copy(source, target).map(drop).map_err(|e| Error::File { path: source.to_owned(), source: e })
-}
-
-fn write(path: &Path, text: String) -> Result<(), Error> {
-    make_room(path)?;
-    fs::write(path, text).map_err(|source| Error::File { path: path.to_owned(), source })
-}
-
-fn make_room(path: &Path) -> Result<(), Error> {
-    let directory = path.parent().unwrap_or(path);
-    fs::create_dir_all(directory).map_err(|source| Error::File { path: directory.to_owned(), source })
 }

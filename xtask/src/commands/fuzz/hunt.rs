@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use dev::components::files;
+
 use super::outcome::Outcome;
 use crate::error::Error;
 
@@ -41,8 +43,7 @@ impl<'a> Hunt<'a> {
             log: Path::new(WORK).join(format!("{name}.log")),
         };
         for directory in [&hunt.corpus, &hunt.found] {
-            fs::create_dir_all(directory)
-                .map_err(|source| Error::File { path: directory.clone(), source })?;
+            files::create_directory(directory)?;
         }
         Ok(hunt)
     }

@@ -14,6 +14,7 @@ use std::process::{Command, ExitCode, Stdio};
 pub use changes::Changes;
 pub use commit::Commit;
 
+use dev::components::files;
 use dev::components::tree_archive_name;
 use lab::components::pack_tree;
 use rustix::fs::Mode;
@@ -79,9 +80,7 @@ pub fn make(targets: &[&Target], trees: &[Tree], progress: &Progress) -> Result<
     let tree = in_tree("");
     let place = fs::canonicalize(&tree).map_err(|source| Error::File { path: tree, source })?.join(PLACE);
     let results = place.join(format!("v{VERSION}"));
-    if place.exists() {
-        fs::remove_dir_all(&place).map_err(|source| Error::File { path: place.clone(), source })?;
-    }
+    files::remove_directory(&place)?;
     let nfpm = Nfpm::ensure()?;
     let own = Target::of_this_machine().ok_or(Error::NoLibrary { triple: std::env::consts::ARCH })?;
     progress.tell("building the program for this machine, which writes its manual pages");
@@ -122,6 +121,11 @@ pub fn files_in(directory: &Path) -> Result<Vec<PathBuf>, Error> {
         fs::read_dir(directory).map_err(failed)?.filter_map(|entry| Some(entry.ok()?.path())).collect();
     files.sort();
     Ok(files)
+}
+
+/// The SHA-256 of a file, in hexadecimal.
+pub fn digest_of(file: impl AsRef<Path>) -> Result<String, Error> {
+    Ok(answer(Command::new("sha256sum").arg(file.as_ref()))?.chars().take(64).collect())
 }
 
 /// Runs a command, and returns what it prints.

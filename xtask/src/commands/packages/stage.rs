@@ -4,6 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use dev::components::files::create_directory;
+
 use super::{Changes, Commit, VERSION, answer};
 use crate::documents::{in_tree, read, write};
 use crate::error::Error;
@@ -34,7 +36,7 @@ impl Stage {
         commit: &Commit,
     ) -> Result<Stage, Error> {
         let stage = Stage(directory.to_owned());
-        create(&directory.join("completion"))?;
+        create_directory(&directory.join("completion"))?;
         for (name, shells) in NAMES {
             let pages = directory.join("man").join(name);
             answer(Command::new(program).args(["man", "--name", name]).arg(&pages))?;
@@ -74,7 +76,7 @@ impl Stage {
 
     /// Makes the archive for machines without a package manager.
     pub fn archive(&self, results: &Path, processor: &str, commit: &Commit) -> Result<(), Error> {
-        create(results)?;
+        create_directory(results)?;
         let name = format!("kubewright-v{VERSION}-linux-{processor}");
         let archive = results.join(format!("{name}.tar.gz"));
         let mut tar = Command::new("tar");
@@ -91,7 +93,7 @@ impl Stage {
 
     /// Makes the archive for Windows. It has no directory, so that `Expand-Archive` leaves the program where it is told to.
     pub fn zip(&self, program: &Path, results: &Path, commit: &Commit) -> Result<(), Error> {
-        create(results)?;
+        create_directory(results)?;
         let staged = self.0.join(format!("{PROGRAM}.exe"));
         fs::copy(program, &staged).map_err(|source| Error::File { path: staged.clone(), source })?;
         self.open()?;
@@ -104,8 +106,4 @@ impl Stage {
             .args([staged, self.0.join("LICENSE"), self.0.join("README.md")]);
         answer(&mut zip).map(drop)
     }
-}
-
-fn create(directory: &Path) -> Result<(), Error> {
-    fs::create_dir_all(directory).map_err(|source| Error::File { path: directory.to_owned(), source })
 }

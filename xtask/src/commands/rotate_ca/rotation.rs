@@ -7,11 +7,11 @@ use lab::cluster::{TestCluster as _, check_network};
 use serde_json::{Value, json};
 
 use super::clients::{Client, Connections, Identity};
-use super::stage::{COMMAND_TIMEOUT, LATECOMER, Stage, attempt, on_each, report, rotate, script};
+use super::stage::{COMMAND_TIMEOUT, LATECOMER, Stage, attempt, report, rotate, script};
 use super::traces::{Generation, check_gone};
 use crate::commands::test::expect;
 use crate::error::Error;
-use crate::fixture::eventually;
+use crate::fixture::{eventually, on_each};
 use crate::story::Story;
 
 /// The clients go on until they have sent so many requests.
@@ -180,7 +180,7 @@ fn check_listed(stage: &Stage<'_>, story: &mut Story<'_>) -> Result<(), Error> {
 fn forget_a_client(stage: &Stage<'_>, old: &Identity, story: &mut Story<'_>) -> Result<(), Error> {
     let client = old.begin(Connections::Kept)?;
     let words = [&["finish", "--yes"][..], &FINISH].concat();
-    let outputs = on_each(&stage.control_planes(), |machine| attempt(machine, &words, &[]));
+    let outputs = on_each(stage.control_planes(), |machine| attempt(machine, &words, &[]));
     let reports =
         outputs.into_iter().map(|output| Ok(report(&output?))).collect::<Result<Vec<Value>, Error>>()?;
     let all = Value::from(reports.clone()).to_string();

@@ -1,9 +1,7 @@
 //! A cluster, and an administrator who runs what each command says to run next.
 
-use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 use std::time::Duration;
 
 use dev::cluster::kubeadm_config::{PATH, api_endpoint};
@@ -15,6 +13,7 @@ use serde_json::Value;
 use crate::commands::test::expect;
 use crate::error::Error;
 use crate::fixture::Temporary;
+use crate::fixture::on_each;
 
 /// Timeout for one command, and for nodes and Pods to be ready.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(900);
@@ -98,7 +97,7 @@ impl Stage<'_> {
                 status["next"]["nodes"].as_array().is_some_and(|it| it.contains(&machine.name().into()))
             };
             let machines: Vec<&Machine> = self.cluster.machines().iter().filter(is_named).collect();
-            on_each(&machines, |machine| run(machine, &words))
+            on_each(machines.iter().copied(), |machine| run(machine, &words))
                 .into_iter()
                 .try_for_each(|report| report.map(drop))?;
         }
@@ -111,14 +110,6 @@ impl Stage<'_> {
         let text = self.cluster.first()?.command(&command).timeout(COMMAND_TIMEOUT).succeed()?.text();
         Ok(serde_json::from_str(&text).unwrap_or_default())
     }
-}
-
-/// Does something on several machines at once.
-pub fn on_each<T: Send>(machines: &[&Machine], work: impl Fn(&Machine) -> T + Sync) -> Vec<T> {
-    thread::scope(|scope| {
-        let threads: Vec<_> = machines.iter().map(|machine| scope.spawn(|| work(machine))).collect();
-        threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
-    })
 }
 
 /// Runs `certs rotate-ca`, whatever comes of it.

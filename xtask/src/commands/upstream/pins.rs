@@ -6,6 +6,7 @@ use std::process::Command;
 use upstream::{Facts, pins};
 
 use crate::commands::answer;
+use crate::commands::digest_of;
 use crate::documents::{read, write};
 use crate::error::Error;
 
@@ -73,9 +74,9 @@ fn digest(url: &str, mirror: Option<&str>, options: &[&str]) -> Result<String, E
     let file = table().with_extension("download");
     let mut curl = Command::new("curl");
     curl.args(["--fail", "--silent", "--show-error", "--location"]).args(options).arg("--output").arg(&file);
-    let said = answer(curl.arg(url)).and_then(|_| answer(Command::new("sha256sum").arg(&file)));
+    let digest = answer(curl.arg(url)).and_then(|_| digest_of(&file));
     _ = std::fs::remove_file(&file);
-    Ok(said?.split_whitespace().next().unwrap_or_default().to_owned())
+    digest
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use crate::commands::distributions::describe;
 use crate::commands::installation::find_join;
 use crate::commands::test::expect;
 use crate::error::Error;
-use crate::fixture::host;
+use crate::fixture::{host, on_each};
 
 /// The bundles on the luggage disk.
 pub const CURRENT: &str = "/luggage/node.bundle";
@@ -63,13 +63,12 @@ pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
     stage.step(first, "other nodes may reach its Pods", firewall::ROUTED_PODS)?;
     firewall::raise(stage, worker, firewall::UFW, &format!("{CHECK} --worker"))?;
     let before = machines.iter().map(describe).collect::<Result<Vec<_>, _>>()?;
-    Stage::on_each(&machines, |machine| {
+    let prepared = on_each(&machines, |machine| {
         prepare(stage, machine, &with_pods(machine, EARLIER))?;
         // This takes much longer once a control plane runs.
-        stage
-            .step(machine, "the next version's images", &format!("kubewright bundle load {CURRENT}"))
-            .map(drop)
-    })?;
+        stage.step(machine, "the next version's images", &format!("kubewright bundle load {CURRENT}"))
+    });
+    prepared.into_iter().collect::<Result<Vec<_>, _>>()?;
     init_and_join(stage, first, worker)?;
     works(stage, &machines)?;
     stage.act("AppArmor confines containers", || stage.step(first, "AppArmor", CONFINED).map(drop));

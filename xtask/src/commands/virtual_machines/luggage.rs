@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use dev::components::{self, ComponentSet, Debian};
+use dev::components::{self, ComponentSet, Debian, files};
 use dev::machine::Lab;
 use lab::vm;
 
@@ -43,10 +43,8 @@ impl Luggage<'_> {
         let work = self.lab.dirs().state.join("luggage");
         let directory = work.join(name);
         let failed = |source| Error::File { path: directory.clone(), source };
-        if directory.exists() {
-            fs::remove_dir_all(&directory).map_err(failed)?;
-        }
-        fs::create_dir_all(&directory).map_err(failed)?;
+        files::remove_directory(&directory)?;
+        files::create_directory(&directory)?;
         let program = directory.join("kubewright");
         fs::copy(self.program, &program).map_err(failed)?;
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).map_err(failed)?;

@@ -1,8 +1,6 @@
 //! The helpers of a scenario: booting machines, and running steps with progress output.
 
-use std::panic::resume_unwind;
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use dev::causes::in_a_line;
@@ -90,17 +88,6 @@ impl<'a> Stage<'a> {
         let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
         self.progress.tell(&format!("{}: {what}: {:.1} s", machine.name(), begin.elapsed().as_secs_f64()));
         Ok(output)
-    }
-
-    /// Does the same work on all machines at once. Much of it uses only one processor of a machine.
-    pub fn on_each(
-        machines: &[Machine],
-        work: impl Fn(&Machine) -> Result<(), Error> + Sync,
-    ) -> Result<(), Error> {
-        thread::scope(|scope| {
-            let running: Vec<_> = machines.iter().map(|machine| scope.spawn(|| work(machine))).collect();
-            running.into_iter().try_for_each(|one| one.join().unwrap_or_else(|panic| resume_unwind(panic)))
-        })
     }
 
     /// Runs a check. A failure is recorded, and the scenario continues.

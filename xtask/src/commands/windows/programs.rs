@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
-use super::wine::{Wine, copy, write};
+use dev::components::files::write;
+
+use super::wine::{Wine, copy};
 use crate::commands::packages::answer;
 use crate::error::Error;
 

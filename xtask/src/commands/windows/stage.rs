@@ -5,10 +5,11 @@ use std::process::Command;
 
 use dev::cluster::kubeadm_config::api_endpoint;
 use dev::cluster::{Cluster, JoinTicket};
+use dev::components::files::write;
 use serde_json::Value;
 
 use super::programs::Versions;
-use super::wine::{Wine, ending, read, write};
+use super::wine::{Wine, ending, read};
 use crate::commands::packages::answer;
 use crate::commands::test::expect;
 use crate::error::Error;
@@ -68,7 +69,7 @@ pub struct Stage<'a> {
 impl<'a> Stage<'a> {
     pub fn new(cluster: &'a Cluster<'a>, wine: &'a Wine, versions: Versions) -> Result<Self, Error> {
         let first = cluster.first()?;
-        write(&wine.path("test/admin.conf"), &first.read_file("/etc/kubernetes/admin.conf")?)?;
+        write(&wine.path("test/admin.conf"), first.read_file("/etc/kubernetes/admin.conf")?)?;
         let JoinTicket { token, ca_hash, .. } = cluster.join_ticket(false)?;
         let endpoint = api_endpoint(first.identity(), cluster.spec().families);
         let discovery = format!("{endpoint} --token {token} --discovery-token-ca-cert-hash {ca_hash}");

@@ -6,6 +6,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use dev::components::files::write;
 use dev::machine::{Machine, Output};
 use lab::machine::TestMachine as _;
 
@@ -55,7 +56,7 @@ impl Wine {
         let _ = fs::remove_file(&link);
         symlink(machine.root()?.with_file_name(""), &link).map_err(at(&link))?;
         for name in ["hosts", "resolv.conf"] {
-            write(&self.directory.join(name), &machine.read_file(&format!("/etc/{name}"))?)?;
+            write(&self.directory.join(name), machine.read_file(&format!("/etc/{name}"))?)?;
         }
         self.restart()?;
         self.succeed(r"reg import C:\test\server.reg").map(drop)
@@ -161,13 +162,8 @@ pub fn read(path: &Path) -> Result<Vec<u8>, Error> {
     fs::read(path).map_err(at(path))
 }
 
-/// Writes a file, and creates its directories.
-pub fn write(path: &Path, content: &[u8]) -> Result<(), Error> {
-    path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, content)).map_err(at(path))
-}
-
 pub fn copy(source: &Path, target: &Path) -> Result<(), Error> {
-    write(target, &read(source)?)
+    Ok(write(target, read(source)?)?)
 }
 
 fn at(path: &Path) -> impl FnOnce(io::Error) -> Error + use<> {
