@@ -11,7 +11,7 @@ use tar::{Archive, EntryType};
 use crate::DownloadError;
 use crate::concurrency::on_thread;
 use crate::image_archive::Hashed;
-use crate::transfer::{beside, hexadecimal};
+use crate::transfer::beside;
 
 /// A file with the digest that it had when it was verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ pub async fn unpack(
             io::copy(&mut entry, &mut file)?;
             host::portable::make_executable(&partial)?;
             fs::rename(&partial, &target)?;
-            found.push((*name, KnownFile { path: target, sha256: hexadecimal(&file.hash.finalize()) }));
+            found.push((*name, KnownFile { path: target, sha256: hex::encode(file.hash.finalize()) }));
         }
         Ok(found)
     };

@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use tar::{EntryType, Header};
 
 use crate::DownloadError;
-use crate::transfer::{beside, hexadecimal, sha256};
+use crate::transfer::{beside, sha256};
 
 const LAYOUT: &str = r#"{"imageLayoutVersion":"1.0.0"}"#;
 /// The index that Docker reads.
@@ -52,7 +52,7 @@ pub(crate) fn write_image(
         archive.write_all(&END)?;
         archive.inner.into_inner()?.sync_all()?;
         fs::rename(&partial, path)?;
-        Ok(hexadecimal(&archive.hash.finalize()))
+        Ok(hex::encode(archive.hash.finalize()))
     };
     write().map_err(|e| DownloadError::file(path, e))
 }
@@ -143,7 +143,7 @@ impl<R: Read> Archive<R> {
             return Err(other());
         }
         self.zeros(padding(size))?;
-        Ok(hexadecimal(&hashed.hash.finalize()))
+        Ok(hex::encode(hashed.hash.finalize()))
     }
 
     fn zeros(&mut self, count: usize) -> io::Result<()> {

@@ -331,7 +331,7 @@ pub(crate) async fn sha256_of(path: &Path) -> Result<String, DownloadError> {
         let (mut file, mut hash, mut part) = (file?, Sha256::new(), vec![0; 1 << 16]);
         loop {
             match file.read(&mut part)? {
-                0 => return Ok(hexadecimal(&hash.finalize())),
+                0 => return Ok(hex::encode(hash.finalize())),
                 count => hash.update(part.get(..count).unwrap_or_default()),
             }
         }
@@ -340,9 +340,5 @@ pub(crate) async fn sha256_of(path: &Path) -> Result<String, DownloadError> {
 }
 
 pub(crate) fn sha256(bytes: &[u8]) -> String {
-    hexadecimal(&Sha256::digest(bytes))
-}
-
-pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
+    hex::encode(Sha256::digest(bytes))
 }

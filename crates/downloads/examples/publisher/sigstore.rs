@@ -199,14 +199,14 @@ impl Sigstore {
         let mut entry = json!({
             "body": STANDARD.encode(&body),
             "integratedTime": at.as_second(),
-            "logID": hexadecimal(&id(&self.log)),
+            "logID": hex::encode(id(&self.log)),
             "logIndex": 0,
         });
         // Keys are sorted, as the canonical form has them.
         let promise = self.log.sign(entry.to_string().as_bytes())?;
         entry["verification"] = json!({
             "inclusionProof": {
-                "checkpoint": checkpoint, "hashes": [], "logIndex": 0, "rootHash": hexadecimal(&root), "treeSize": 1,
+                "checkpoint": checkpoint, "hashes": [], "logIndex": 0, "rootHash": hex::encode(root), "treeSize": 1,
             },
             "signedEntryTimestamp": STANDARD.encode(promise),
         });
@@ -219,11 +219,7 @@ fn id(key: &KeyPair) -> [u8; 32] {
 }
 
 fn digest(content: &[u8]) -> Value {
-    json!({ "algorithm": "sha256", "value": hexadecimal(&Sha256::digest(content)) })
-}
-
-pub fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
+    json!({ "algorithm": "sha256", "value": hex::encode(Sha256::digest(content)) })
 }
 
 fn time(at: Timestamp) -> time::OffsetDateTime {

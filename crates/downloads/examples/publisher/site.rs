@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::server::{Body, Manner, Reply, Site};
-use super::sigstore::{Occasion, Signature, Sigstore, hexadecimal};
+use super::sigstore::{Occasion, Signature, Sigstore};
 
 /// The identity that signs programs.
 pub const PROGRAMS: &str = "krel-staging@k8s-releng-prod.iam.gserviceaccount.com";
@@ -14,7 +14,7 @@ pub const PROGRAMS: &str = "krel-staging@k8s-releng-prod.iam.gserviceaccount.com
 pub const IMAGES: &str = "krel-trust@k8s-releng-prod.iam.gserviceaccount.com";
 
 pub fn digest(content: &[u8]) -> String {
-    hexadecimal(&Sha256::digest(content))
+    hex::encode(Sha256::digest(content))
 }
 
 impl Site {
