@@ -1,10 +1,11 @@
-//! The cluster's copy of the patches of CoreDNS and kube-proxy.
+//! The patches of CoreDNS and kube-proxy, which the cluster keeps, and not its nodes.
 //!
 //! The last control-plane node upgrades these add-ons, and it need not be the node that was given their patches.
 
 use std::path::Path;
 use std::time::Duration;
 
+use cluster::api::internal::InitConfiguration;
 use cluster::artifacts::addons::AddonError;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::patches::{PatchFile, PatchTarget, Patches};
@@ -25,7 +26,7 @@ const NAME: &str = "kubewright-addon-patches";
 const ENTRY: &str = "patches";
 /// The API server may have just started.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(60);
-const PHASES: [&str; 2] = ["addon/coredns", "addon/kube-proxy"];
+pub(super) const PHASES: [&str; 2] = ["addon/coredns", "addon/kube-proxy"];
 
 /// A patch file of an add-on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,52 +34,62 @@ struct SharedPatch {
     phase: String,
     path: String,
     content: String,
+    /// The node that was given the patch.
+    node: String,
     /// The Kubernetes version of the run that has used the patch.
     version: String,
 }
 
 /// What a run on one node has to say about the patches of the add-ons.
 pub(crate) struct NodePatches {
+    node: String,
     own: Vec<SharedPatch>,
-    /// The phases for which the run has patches, or drops them.
+    /// The phases for which the run replaces or drops the patches of all nodes.
     decided: Vec<&'static str>,
+    /// The phases for which it drops only those of this node.
+    withdrawn: Vec<&'static str>,
 }
 
 /// The cluster's patches after a run.
 #[derive(Default)]
 pub(crate) struct SharedPatches {
     all: Vec<SharedPatch>,
-    /// Those that come from other nodes, and that the run must apply.
+    /// Those that come from earlier runs, and that the run must apply.
     inherited: Vec<SharedPatch>,
     has_changed: bool,
 }
 
 impl NodePatches {
-    /// Reads the patches that a run uses. It drops those of an add-on if the node has had some, or if the directory is empty.
+    /// Reads the patches that the user or the cluster file has `given` to a run. Without a patch for an add-on, the run drops the
+    /// cluster's if they came from this node, or if the directory is empty.
     pub fn observe(
         host: &dyn Observe,
-        directory: Option<&str>,
+        given: Option<&str>,
         selection: &Selection,
-        version: &str,
+        config: &InitConfiguration,
     ) -> Result<Self, HostError> {
-        let directory = directory.filter(|it| !it.is_empty()).map(Path::new);
-        let used = directory.map(|it| kept_patches::patches_in(host, it)).transpose()?;
+        let given = given.filter(|it| !it.is_empty()).map(Path::new);
+        let used = given.map(|it| kept_patches::patches_in(host, it)).transpose()?;
         let (drops_all, used) = (used.as_ref().is_some_and(Vec::is_empty), used.unwrap_or_default());
-        let former = kept_patches::patches_in(host, &kept_patches::path())?;
-        let is_decided = |phase: &&str| {
-            selection.includes(phase)
-                && (drops_all || used.iter().chain(&former).any(|(_, its)| its == phase))
-        };
-        let decided: Vec<_> = PHASES.into_iter().filter(is_decided).collect();
+        let (mut decided, mut withdrawn) = (Vec::new(), Vec::new());
+        for phase in PHASES.into_iter().filter(|phase| selection.includes(phase)) {
+            if drops_all || used.iter().any(|(_, its)| *its == phase) {
+                decided.push(phase);
+            } else if given.is_some() || kept_patches::are_from_cluster_file(host, Some(phase))? {
+                withdrawn.push(phase);
+            }
+        }
+        let node = config.node_registration.name.clone();
         let shared = |(file, phase): (PatchFile, &str)| SharedPatch {
             phase: phase.into(),
             path: file.path,
             // A patch that is no text has failed the run by now.
             content: host::text::lossy(&file.content),
-            version: version.into(),
+            node: node.clone(),
+            version: config.cluster.kubernetes_version.clone(),
         };
         let own = used.into_iter().filter(|(_, phase)| decided.contains(phase)).map(shared).collect();
-        Ok(Self { own, decided })
+        Ok(Self { node, own, decided, withdrawn })
     }
 
     /// The patches of a cluster that this run has created.
@@ -103,15 +114,18 @@ impl NodePatches {
     }
 
     fn merge_into(self, stored: Vec<SharedPatch>) -> SharedPatches {
-        let undecided = stored.iter().filter(|patch| !self.decided.contains(&patch.phase.as_str()));
-        let inherited: Vec<_> = undecided.cloned().collect();
+        let is_dropped = |SharedPatch { phase, node, .. }: &SharedPatch| {
+            self.decided.contains(&phase.as_str())
+                || *node == self.node && self.withdrawn.contains(&phase.as_str())
+        };
+        let inherited: Vec<_> = stored.iter().filter(|patch| !is_dropped(patch)).cloned().collect();
         let all = [inherited.clone(), self.own].concat();
         SharedPatches { has_changed: all != stored, all, inherited }
     }
 }
 
 impl SharedPatches {
-    /// Applies the patches of other nodes to the rendered add-ons.
+    /// Applies the patches of earlier runs to the rendered add-ons.
     pub fn apply(
         &self,
         context: Context<'_>,
@@ -133,7 +147,7 @@ impl SharedPatches {
         Ok(())
     }
 
-    /// The patches of other nodes for the selected add-ons. Fails on an image for another version, at which the add-on would
+    /// The patches of earlier runs for the selected add-ons. Fails on an image for another version, at which the add-on would
     /// silently stay behind.
     fn inherited(&self, selection: &Selection, version: &str) -> Result<Vec<PatchFile>, HostError> {
         let mut files = Vec::new();
@@ -188,6 +202,7 @@ fn failed(source: ApiError) -> StoredError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testbed::configuration::{INIT, init};
     use crate::testbed::fake_host::FakeHost;
     use crate::testbed::stored;
 
@@ -198,23 +213,23 @@ mod tests {
     }
 
     /// The names of the patches that a run inherits, and of those that the cluster has afterwards.
-    fn run(machine: &FakeHost, directory: Option<&str>) -> [String; 2] {
-        let own = NodePatches::observe(machine, directory, &Selection::everything(), "v1.37.3").unwrap();
+    fn run(node: &str, directory: Option<&str>) -> [String; 2] {
+        let (mut machine, mut config) = (FakeHost::ready(), init(INIT));
+        machine.file("/kubelet/kubeletconfiguration.yaml", "maxPods: 1").directory("/empty");
+        machine.file("/dns/corednsdeployment1.yaml", "{}");
+        config.node_registration.name = node.into();
+        let own = NodePatches::observe(&machine, directory, &Selection::everything(), &config).unwrap();
         let SharedPatches { inherited, all, .. } = own.merge_into(of_cluster());
         [inherited, all].map(|patches| Vec::from_iter(patches.into_iter().map(|it| it.path)).join(" "))
     }
 
     #[test]
-    fn a_node_inherits_the_patches_of_an_addon_unless_it_replaces_or_drops_them() {
-        let mut machine = FakeHost::ready();
-        machine.file("/kubelet/kubeletconfiguration.yaml", "maxPods: 1").directory("/empty");
-        machine.file("/dns/corednsdeployment1.yaml", "{}");
-        assert_eq!(run(&machine, None), [DNS, DNS]);
-        assert_eq!(run(&machine, Some("/kubelet")), [DNS, DNS]);
-        assert_eq!(run(&machine, Some("/dns")), ["", "corednsdeployment1.yaml"]);
-        assert_eq!(run(&machine, Some("/empty")), ["", ""]);
-        machine.file(kept_patches::path().join(DNS).to_str().unwrap(), "{}");
-        assert_eq!(run(&machine, Some("/kubelet")), ["", ""]);
+    fn a_run_inherits_the_patches_of_an_addon_unless_it_replaces_or_drops_them() {
+        assert_eq!(run("cp1", None), [DNS, DNS]);
+        assert_eq!(run("cp1", Some("/kubelet")), ["", ""]);
+        assert_eq!(run("cp2", Some("/kubelet")), [DNS, DNS]);
+        assert_eq!(run("cp2", Some("/dns")), ["", "corednsdeployment1.yaml"]);
+        assert_eq!(run("cp2", Some("/empty")), ["", ""]);
     }
 
     #[test]

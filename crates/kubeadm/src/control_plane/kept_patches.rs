@@ -1,4 +1,4 @@
-//! The copy of its patches that a node keeps, for upgrades without `--patches`.
+//! The copy of its patches that a node keeps, for upgrades without `--patches`. Those of the add-ons are in the cluster.
 
 use std::path::{Path, PathBuf};
 
@@ -7,6 +7,7 @@ use cluster::release::Release;
 use host::files::FileSpec;
 use host::{HostError, Observe};
 
+use super::addon_patches;
 use crate::config::remembered::{NODE_MEMORY, former_patches_directory};
 use crate::config::selection::Selection;
 use crate::observed::facts::files_below;
@@ -80,7 +81,7 @@ pub(crate) fn save(context: Context<'_>, used: Option<&str>, selection: &Selecti
     let (host, directory) = (context.host, path());
     let used = used.filter(|used| !used.is_empty() && context.does(Difference::KeepsPatches));
     let mut new = used.map(|used| patches_in(host, Path::new(used))).transpose()?.unwrap_or_default();
-    new.retain(|(_, phase)| selection.includes(phase));
+    new.retain(|(_, phase)| selection.includes(phase) && !addon_patches::PHASES.contains(phase));
     for (file, _) in &new {
         let copy = directory.join(&file.path);
         host.create_directories(copy.parent().unwrap_or(&directory), 0o700)?;
@@ -108,6 +109,7 @@ mod tests {
         for name in [
             "a/corednsdeployment.yaml",
             "a/kubeletconfiguration.yaml",
+            "a/kube-scheduler.yaml",
             "a/README",
             "b/kubeletconfiguration1.yaml",
         ] {
@@ -124,13 +126,10 @@ mod tests {
                     directory(context).unwrap().and_then(|it| context.host.list(it.as_ref()).unwrap());
                 Vec::from_iter(names.into_iter().flatten().map(|name| name.into_string().unwrap())).join(" ")
             };
-            assert_eq!(
-                kept("/a", Selection::everything()),
-                "corednsdeployment.yaml kubeletconfiguration.yaml"
-            );
+            assert_eq!(kept("/a", Selection::everything()), "kube-scheduler.yaml kubeletconfiguration.yaml");
             assert_eq!(
                 kept("/b", Selection::only("kubelet-config")),
-                "corednsdeployment.yaml kubeletconfiguration1.yaml"
+                "kube-scheduler.yaml kubeletconfiguration1.yaml"
             );
             require_no_image(context.host).unwrap();
             assert_eq!(kept("/c", Selection::everything()), "etcd.yaml");

@@ -407,8 +407,7 @@ impl<'a> Init<'a> {
         if !context.does(Difference::KeepsPatches) {
             return Ok(());
         }
-        let (directory, version) = (config.patches_directory.as_deref(), &config.cluster.kubernetes_version);
-        let own = NodePatches::observe(context.host, directory, selection, version)?;
+        let own = NodePatches::observe(context.host, config.patches_directory.as_deref(), selection, config)?;
         if own.is_empty() {
             return Ok(());
         }

@@ -98,9 +98,8 @@ impl<'a> Upgrade<'a> {
         {
             return Ok(SharedPatches::default());
         }
-        let (directory, version) = (config.patches_directory.as_deref(), &config.cluster.kubernetes_version);
-        let merged =
-            NodePatches::observe(context.host, directory, selection, version)?.merge(&self.client).await;
+        let own = NodePatches::observe(context.host, self.settings.patches.as_deref(), selection, config)?;
+        let merged = own.merge(&self.client).await;
         let stage = "cannot read the patches of CoreDNS and kube-proxy";
         merged.map_err(|e| UpgradeError::Cluster { stage, source: e.into() })
     }
@@ -319,7 +318,6 @@ impl<'a> Upgrade<'a> {
         };
         if outcome.is_ok() {
             disk::require_at_boot(context)?;
-            // The node's copy comes second, because a repeated run learns from it which patches to drop.
             shared.save(&self.client).await.map_err(|source| UpgradeError::Change {
                 phase: "addon",
                 step: "addon/patches".into(),

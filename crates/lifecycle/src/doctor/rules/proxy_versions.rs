@@ -30,7 +30,7 @@ fn linux_proxy(look: &Look<'_>) -> Vec<Fault> {
             .on(StepPlace::ControlPlane),
             Step::alternative(
                 "or else, unless you have chosen this image, upgrade kube-proxy and CoreDNS; if they have patches that \
-                 Kubewright has not applied on this node, add --patches DIRECTORY",
+                 Kubewright has not applied, add --patches DIRECTORY",
             )
                 .running("kubewright upgrade node phase addon all")
                 .on(StepPlace::ControlPlane),
