@@ -13,8 +13,8 @@ use crate::config::selection::Selection;
 use crate::observed::facts::files_below;
 use crate::{Context, Difference};
 
-/// Every reset empties the kubelet's directory, so no later node inherits the patches.
-pub(super) fn path() -> PathBuf {
+/// The directory of the copy. Every reset empties the kubelet's directory, so no later node inherits the patches.
+pub fn path() -> PathBuf {
     Path::new(NODE_MEMORY).join("patches")
 }
 

@@ -5,7 +5,7 @@ pub(crate) mod artifacts;
 pub mod certificate_timers;
 pub mod edits;
 pub mod hardened;
-pub(crate) mod kept_patches;
+pub mod kept_patches;
 pub mod list_defaults;
 pub mod node_files;
 pub mod plan;

@@ -24,6 +24,11 @@ pub fn manifest(context: Context<'_>, component: Component) -> PathBuf {
     context.state_directory.join(MANIFESTS).join(format!("{}.yaml", component.name()))
 }
 
+/// Where a restore puts the patches of the saved node.
+pub fn patches(context: Context<'_>) -> PathBuf {
+    context.state_directory.join(MANIFESTS).join("patches")
+}
+
 /// Where a restore puts the list of the volumes that were too large for the backup.
 pub fn skipped_volumes(context: Context<'_>) -> PathBuf {
     context.state_directory.join(MANIFESTS).join("skipped-volumes")

@@ -48,7 +48,8 @@ pub(in crate::init) struct SavedNode {
 }
 
 impl SavedNode {
-    /// Returns `None` unless a restore has brought manifests to this host. Gives `config` their port, unless it names another.
+    /// Returns `None` unless a restore has brought manifests to this host. Gives `config` their port and the node's patches,
+    /// unless it names others.
     pub fn load(context: Context<'_>, config: &mut InitConfiguration) -> Result<Option<Self>, InitError> {
         let mut manifests = Vec::new();
         for component in Component::ALL {
@@ -65,6 +66,12 @@ impl SavedNode {
         }
         if config.local_api_endpoint.bind_port == i32::from(API_SERVER_PORT) {
             config.local_api_endpoint.bind_port = endpoint.bind_port;
+        }
+        let patches = restored::patches(context);
+        if config.patches_directory.as_ref().is_none_or(String::is_empty)
+            && context.host.try_exists(&patches)?
+        {
+            config.patches_directory = Some(patches.display().to_string());
         }
         let cluster = match context.host.read_lossy(&restored::saved_configuration(context))? {
             Some(cluster) => {

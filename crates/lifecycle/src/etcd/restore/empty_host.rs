@@ -195,7 +195,7 @@ fn choose_node_files(
     moves: &AddressMoves,
 ) -> NodeFiles {
     let (mut chosen, directory) =
-        (NodeFiles::choose(context.host, backup, moves), Path::new(&cluster.certificates_dir));
+        (NodeFiles::choose(context, backup, moves), Path::new(&cluster.certificates_dir));
     for file in &backup.files {
         let Some(signer) = signer_of(&file.path, cluster) else { continue };
         // An external CA cannot sign here, and at the former address it need not.

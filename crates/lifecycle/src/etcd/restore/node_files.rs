@@ -11,8 +11,11 @@ use cluster::artifacts::static_pod::Component;
 use cluster::etcd::snapshot::archive::SavedFile;
 use host::files::FileSpec;
 use host::{Host, HostError, Observe, Secret};
+use kubeadm::Context;
+use kubeadm::control_plane::kept_patches;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::node_files::{FileRole, NodeLayout, file_arguments};
+use kubeadm::observed::restored;
 
 use super::BackupContents;
 use crate::etcd::snapshot::{Kept, NODE_LINKS};
@@ -20,7 +23,7 @@ use crate::etcd::snapshot::{Kept, NODE_LINKS};
 /// The files of a node that come back.
 #[derive(Default)]
 pub(super) struct NodeFiles {
-    /// What arguments of the control plane name outside its saved volumes.
+    /// What arguments of the control plane name outside its saved volumes, and what `init` reads.
     read_by_components: Vec<SavedFile>,
     /// The administrator's own static Pods, their configuration, and other files in `/etc/kubernetes`.
     of_administrator: Vec<SavedFile>,
@@ -29,7 +32,7 @@ pub(super) struct NodeFiles {
 }
 
 impl NodeFiles {
-    pub fn choose(host: &dyn Observe, backup: &BackupContents<'_>, moves: &AddressMoves) -> Self {
+    pub fn choose(context: Context<'_>, backup: &BackupContents<'_>, moves: &AddressMoves) -> Self {
         let manifests: Vec<Manifest> =
             Component::ALL.into_iter().filter_map(|it| backup.manifest(it)).collect();
         let is_read = |path: &Path| {
@@ -38,11 +41,14 @@ impl NodeFiles {
             manifests.iter().any(names)
         };
         let mounted = Kept::mounted_by_static_pods(&backup.node_files);
-        let (layout, mut chosen) = (NodeLayout::observe(host), Self::default());
+        let (layout, mut chosen) = (NodeLayout::observe(context.host), Self::default());
         for kept in &backup.node_files {
             let file = SavedFile { path: kept.path_on_node(), ..kept.saved() };
             if kept.path == Path::new(NODE_LINKS) {
                 chosen.links = serde_json::from_slice(file.content.expose()).unwrap_or_default();
+            } else if let Ok(patch) = file.path.strip_prefix(kept_patches::path()) {
+                let path = restored::patches(context).join(patch);
+                chosen.read_by_components.push(moved(SavedFile { path, ..file }, moves));
             } else if layout.role_of(&file.path) != FileRole::Other {
                 continue;
             } else if is_read(&file.path) {

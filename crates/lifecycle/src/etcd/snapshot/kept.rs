@@ -10,6 +10,7 @@ use cluster::artifacts::layout::{KUBERNETES_DIR, MANIFESTS_DIR};
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::snapshot::archive::SavedFile;
 use host::{FileKind, Observe, Secret};
+use kubeadm::control_plane::kept_patches;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::node_files::{FileOwner, FileSearch, FoundFile, NodeFiles, NodeLayout, SearchScope};
 use serde::{Deserialize, Serialize};
@@ -220,6 +221,11 @@ pub(super) fn node_files(
         }
         for found in search.found.into_iter().filter(|found| known.insert(found.path.clone())) {
             kept.push(Kept::of_node(host, as_private_as_its_directory(host, found)?)?);
+        }
+    }
+    for found in FileSearch::of(host, &kept_patches::path(), u64::MAX, SearchScope::Everything)?.found {
+        if known.insert(found.path.clone()) {
+            kept.push(Kept::of_node(host, found)?);
         }
     }
     kept.push(Kept::generated(NODE_LINKS.into(), &serde_json::json!(links).to_string()));
