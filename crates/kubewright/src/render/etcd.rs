@@ -16,7 +16,7 @@ pub fn text(notice: &EtcdNotice) -> String {
                 .into()
         }
         N::NotKept(path) => format!(
-            "[etcd] WARNING: {} is too large to be saved with the certificates. The control plane needs this file: make a copy yourself",
+            "[etcd] WARNING: {} is too large to be saved with the certificates. A static Pod mounts it: make a copy yourself",
             path.display()
         ),
         N::WaitingForSnapshot { reason, limit } => {

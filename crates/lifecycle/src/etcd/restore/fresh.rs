@@ -19,7 +19,7 @@ use kubeadm::situation::{Operation, Permit};
 use super::{
     BackupContents, ControlPlane, EmptyHostPlan, Making, RestoreError, RestoreRequest, Restored, rebuild,
 };
-use crate::etcd::snapshot::{Kept, sealed};
+use crate::etcd::snapshot::sealed;
 
 /// The certificates and keys that were saved with a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct Next {
     pub hardened: bool,
     /// The preflight check that would reject the existing etcd data; `None` if etcd is external.
     pub ignored: Option<CheckName>,
-    /// Files that static Pods read but that are missing on this machine.
+    /// Files that components read but that are missing on this machine.
     pub missing: Vec<PathBuf>,
     /// The new endpoint, as `host:port`, if the former one was the lost node's own address.
     pub moved_endpoint: Option<String>,
@@ -89,23 +89,13 @@ pub(super) async fn restore(
         }
     };
     plan.install(context, &backup)?;
-    let (skipped, mut of_own_pods) =
-        (backup.skipped_volumes().unwrap_or_default(), Kept::mounted_by_static_pods(&backup.node_files));
-    of_own_pods.retain(|path| skipped.contains(path));
     let data_check = |directory: &Path| Check::DirectoryFree { path: directory.display().to_string() }.name();
     let next = Next {
         configuration: CONFIGURATION.into(),
         hardened: backup.manifest(Component::KubeApiServer).is_none()
             && hardened::is_in(&plan.config.cluster),
         ignored: plan.configured_data.as_deref().map(data_check),
-        missing: plan
-            .mounts
-            .0
-            .keys()
-            .chain(&of_own_pods)
-            .filter(|path| !host.exists(path))
-            .cloned()
-            .collect(),
+        missing: plan.mounts.0.keys().filter(|path| !host.exists(path)).cloned().collect(),
         moved_endpoint: plan.moved_endpoint,
     };
     let client_url = plan.member.map(|site| site.client_url).unwrap_or_default();

@@ -39,7 +39,7 @@ impl EmptyHostPlan<'_> {
             former_copy::keep(host, context.reporter, &file.path, file.content().expose())?;
             host.write_file(&FileSpec::new(&file.path, file.mode(), file.content().expose()))?;
         }
-        self.node_files.install(host, is_practice)?;
+        self.node_files.install(context, is_practice)?;
         for directory in self.mounts.with_source(MountSource::EmptyDirectory).filter(|it| !host.exists(it)) {
             host.create_directories(directory, 0o700)?;
         }

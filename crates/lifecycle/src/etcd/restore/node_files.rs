@@ -10,12 +10,12 @@ use cluster::artifacts::layout::{KUBERNETES_DIR, MANIFESTS_DIR};
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::snapshot::archive::SavedFile;
 use host::files::FileSpec;
-use host::{Host, HostError, Observe, Secret};
-use kubeadm::Context;
+use host::{HostError, Observe, Secret};
 use kubeadm::control_plane::kept_patches;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::node_files::{FileRole, NodeLayout, file_arguments};
 use kubeadm::observed::restored;
+use kubeadm::{Context, Event};
 
 use super::BackupContents;
 use crate::etcd::snapshot::{Kept, NODE_LINKS};
@@ -27,6 +27,10 @@ pub(super) struct NodeFiles {
     read_by_components: Vec<SavedFile>,
     /// The administrator's own static Pods, their configuration, and other files in `/etc/kubernetes`.
     of_administrator: Vec<SavedFile>,
+    /// The directories that those Pods require. A backup has only files, so it lacks an empty one.
+    directories: Vec<PathBuf>,
+    /// What those Pods mount, and was too large for the backup.
+    skipped: Vec<PathBuf>,
     /// The links, each with its target.
     links: BTreeMap<PathBuf, PathBuf>,
 }
@@ -55,10 +59,18 @@ impl NodeFiles {
                 chosen.read_by_components.push(file);
             } else if file.path.starts_with(MANIFESTS_DIR) {
                 chosen.of_administrator.extend(moved_static_pod(file, moves));
-            } else if mounted.iter().any(|path| file.path.starts_with(path)) {
+            } else if mounted.keys().any(|path| file.path.starts_with(path)) {
                 chosen.of_administrator.push(moved(file, moves));
             } else if file.path.starts_with(KUBERNETES_DIR) {
                 chosen.of_administrator.push(file);
+            }
+        }
+        let skipped = backup.skipped_volumes().unwrap_or_default();
+        for (path, is_directory) in mounted {
+            if skipped.contains(&path) {
+                chosen.skipped.push(path);
+            } else if is_directory {
+                chosen.directories.push(path);
             }
         }
         chosen
@@ -88,7 +100,17 @@ impl NodeFiles {
     }
 
     /// Writes what the host lacks. In a practice run, a static Pod such as kube-vip or a cloud's credentials could act on the original.
-    pub fn install(&self, host: &dyn Host, is_practice: bool) -> Result<(), HostError> {
+    pub fn install(&self, context: Context<'_>, is_practice: bool) -> Result<(), HostError> {
+        let host = context.host;
+        for directory in self.directories.iter().filter(|it| !is_practice && !host.exists(it)) {
+            host.create_directories(directory, 0o755)?;
+        }
+        for path in self.skipped.iter().filter(|it| !is_practice && !host.exists(it)) {
+            context.tell(Event::unfinished(format!(
+                "your own static Pod mounts {}, which was too large for the backup: put it in place",
+                path.display()
+            )));
+        }
         let own = self.of_administrator.iter().filter(|_| !is_practice);
         for SavedFile { path, mode, content } in self.read_by_components.iter().chain(own) {
             if host.info(path)?.is_none() {

@@ -50,17 +50,21 @@ impl Kept {
         Self::read(host, FoundFile { path, ..found })
     }
 
-    /// What the administrator's own static Pods among these files mount below `/etc`, such as the configuration of haproxy.
-    pub fn mounted_by_static_pods(files: &[Self]) -> Vec<PathBuf> {
-        let static_pods = files.iter().filter(|file| file.path_on_node().starts_with(MANIFESTS_DIR));
-        static_pods.flat_map(Self::mounted_configuration).collect()
-    }
-
-    fn mounted_configuration(&self) -> Vec<PathBuf> {
-        let pod = yaml::parse(&String::from_utf8_lossy(self.content().expose())).map(|it| it.root.to_json());
-        let volumes = pod.iter().filter_map(|pod| pod["spec"]["volumes"].as_array()).flatten();
-        let paths = volumes.filter_map(|volume| volume["hostPath"]["path"].as_str()).map(PathBuf::from);
-        paths.filter(|path| path.parent().is_some_and(|parent| parent.starts_with("/etc"))).collect()
+    /// What the administrator's own static Pods among these files mount below `/etc`, such as the configuration of haproxy. Each
+    /// path comes with whether its Pod requires a directory there.
+    pub fn mounted_by_static_pods(files: &[Self]) -> BTreeMap<PathBuf, bool> {
+        let mut mounted = BTreeMap::new();
+        for manifest in files.iter().filter(|file| file.path_on_node().starts_with(MANIFESTS_DIR)) {
+            let pod =
+                yaml::parse(&host::text::lossy(manifest.content().expose())).map(|it| it.root.to_json());
+            for volume in pod.iter().filter_map(|pod| pod["spec"]["volumes"].as_array()).flatten() {
+                let path = Path::new(volume["hostPath"]["path"].as_str().unwrap_or_default());
+                if path.parent().is_some_and(|parent| parent.starts_with("/etc")) {
+                    mounted.insert(path.into(), volume["hostPath"]["type"] == "Directory");
+                }
+            }
+        }
+        mounted
     }
 
     /// Reads a file, or all files below a directory.
@@ -213,7 +217,7 @@ pub(super) fn node_files(
             }
         }
     }
-    for path in Kept::mounted_by_static_pods(&kept) {
+    for path in Kept::mounted_by_static_pods(&kept).into_keys() {
         let search = FileSearch::of(host, &path, VOLUME_LIMIT, SearchScope::NotOfMachines)?;
         if search.is_too_large() {
             too_large.push(path);

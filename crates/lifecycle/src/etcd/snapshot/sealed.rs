@@ -123,12 +123,12 @@ pub(crate) async fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<Path
     kept::drop_personal_copies(host, &mut kept)?;
     let volumes = Kept::mounted_by_static_pods(&kept);
     let is_mounted = |path: &PathBuf| {
-        volumes.iter().any(|it| path.starts_with(it))
+        volumes.keys().any(|it| path.starts_with(it))
             && !is_of_machines(path, path)
             && !path.starts_with(ETCD_CERTIFICATES)
     };
-    let mounted =
-        Vec::from_iter(kept.iter().filter(|it| it.is_node_file()).map(Kept::path_on_node).filter(is_mounted));
+    let node_files = kept.iter().filter(|it| it.is_node_file()).map(Kept::path_on_node);
+    let mounted = Vec::from_iter(node_files.chain(volumes.keys().cloned()).filter(is_mounted));
     let saved_host =
         SavedHost::observe(context, &Vec::from_iter(kept.iter().map(Kept::path_on_node)), &mounted)?;
     kept.push(Kept::generated(restored::saved_host(context), &saved_host.render()));
