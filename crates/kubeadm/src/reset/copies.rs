@@ -17,6 +17,7 @@ use super::facts::{EtcdData, ResetFacts};
 use super::{restore, warning};
 use crate::Context;
 use crate::actions::etcd::member_host::own_copies;
+use crate::actions::etcd::space;
 use crate::actions::host::former_copy;
 use crate::actions::host::kept_file::{KEPT_BY_FIXES, KEPT_BY_PHASES, KEPT_BY_REVERTS};
 use crate::certs::copies::in_homes;
@@ -199,12 +200,19 @@ fn has_keys_of_earlier_release(context: Context<'_>, certificates: &Path) -> Res
 fn directories_of_user(context: Context<'_>) -> Result<Vec<PathBuf>, HostError> {
     let noted = Note::SnapshotOwners.of(context).load(context.host).map_err(NoteError::into_refusal)?;
     let noted: BTreeMap<PathBuf, serde_json::Value> = noted.unwrap_or_default();
-    // A directory that cannot be listed may have backups.
+    // A directory that cannot be listed may have backups, and so may a disk that is not mounted.
     let is_used = |path: &PathBuf| {
         let names = context.host.failed_reads().ignore_for_hint(|| context.host.list(path));
         !names.is_ok_and(|names| names.is_none_or(|names| names.is_empty()))
     };
-    Ok(noted.into_keys().filter(is_used).collect())
+    let mut used = Vec::new();
+    for (path, details) in noted {
+        let is_mounted = details["disk"].as_str().map(|disk| space::is_mounted(context.host, disk.as_ref()));
+        if is_mounted.transpose()? == Some(false) || is_used(&path) {
+            used.push(path);
+        }
+    }
+    Ok(used)
 }
 
 /// What restores, recoveries and rejoins have set aside. A worker node may have had a member earlier.

@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 
 use host::HostError;
 use kubeadm::Context;
+use kubeadm::actions::etcd::space;
 use kubeadm::notes::{Note, NoteError};
 use kubeadm::observed::manifest::certificates_dir;
 use pki::Certificate;
 use serde_json::{Value, json};
 
-/// The value of a directory is what a schedule of snapshots has noted about it, if there was one.
+/// The value of a directory has the mount point of its `disk`, and what a schedule of snapshots has noted about it.
 type Directories = BTreeMap<PathBuf, Value>;
 
 fn load(context: Context<'_>) -> Result<Directories, HostError> {
@@ -29,10 +30,14 @@ pub(super) fn all(context: Context<'_>) -> Result<Vec<PathBuf>, HostError> {
 /// Notes a directory, or the file of a single backup.
 pub fn add(context: Context<'_>, directory: &Path) -> Result<(), HostError> {
     let mut directories = load(context)?;
-    if directories.contains_key(directory) {
+    let former = directories.clone();
+    let noted = directories.entry(directory.into()).or_insert_with(|| json!({}));
+    if let Some((fields, disk)) = noted.as_object_mut().zip(space::own_disk(context.host, directory)?) {
+        fields.insert("disk".into(), disk.display().to_string().into());
+    }
+    if directories == former {
         return Ok(());
     }
-    directories.insert(directory.into(), json!({}));
     Note::SnapshotOwners.of(context).save(context.host, &directories)
 }
 

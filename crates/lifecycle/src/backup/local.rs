@@ -77,7 +77,7 @@ pub(super) fn disk_of(context: Context<'_>, policy: &BackupPolicy) -> Result<Opt
     if !policy.is_local() || directory == default_directory(context) {
         return Ok(None);
     }
-    Ok(space::mount_of(host, &space::existing(host, directory)?)?.filter(|disk| disk.parent().is_some()))
+    space::own_disk(host, directory)
 }
 
 /// The default schedule. It is not stored.

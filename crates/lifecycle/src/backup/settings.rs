@@ -6,6 +6,7 @@ use std::time::Duration;
 use host::files::FileSpec;
 use host::{HostError, Secret};
 use kubeadm::Context;
+use kubeadm::actions::etcd::space;
 use kubeadm::actions::unit::passed_on;
 use kubeadm::notes::Note;
 use kubeadm::situation::names::{BACKUP_TIMER, BACKUPS, DRILL_TIMER};
@@ -165,7 +166,7 @@ impl Schedule {
     /// Fails if the disk of the schedule's directory is not mounted. Backups would fill the disk below it, and be hidden later.
     fn require_disk(&self, context: Context<'_>) -> Result<(), BackupError> {
         match &self.disk {
-            Some(disk) if context.host.mounts()?.iter().all(|mount| mount.target != *disk) => {
+            Some(disk) if !space::is_mounted(context.host, disk)? => {
                 Err(BackupError::NotMounted { disk: disk.clone() })
             }
             _ => Ok(()),

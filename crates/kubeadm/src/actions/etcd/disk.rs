@@ -12,7 +12,7 @@ use host::service::ServiceManager;
 use host::{Host, HostError};
 
 use super::member_host::EtcdMemberHost;
-use super::space::{existing, mount_of};
+use super::space::{existing, own_disk};
 use crate::actions::unit::{DIRECTORY, Unit};
 use crate::{Context, Difference};
 
@@ -28,8 +28,10 @@ pub(crate) fn require_at_boot(context: Context<'_>) -> Result<(), HostError> {
         return Ok(());
     }
     let Some(member) = EtcdMemberHost::observe(host)? else { return Ok(()) };
-    let (data, kubelet) = (existing(host, &member.directory)?, existing(host, KUBELET_DIR.as_ref())?);
-    let Some(disk) = mount_of(host, &data)?.filter(|disk| !kubelet.starts_with(disk)) else { return Ok(()) };
+    let kubelet = existing(host, KUBELET_DIR.as_ref())?;
+    let Some(disk) = own_disk(host, &member.directory)?.filter(|disk| !kubelet.starts_with(disk)) else {
+        return Ok(());
+    };
     let (path, text) = (drop_in(), Unit::drop_in().mounted(&disk).text());
     if host.read(&path)?.as_deref() != Some(text.as_bytes()) {
         host.create_directories(path.parent().unwrap_or(&path), 0o755)?;

@@ -96,8 +96,18 @@ pub fn existing(host: &dyn Observe, directory: &Path) -> Result<PathBuf, HostErr
     found.next().unwrap_or_else(|| Ok("/".into()))
 }
 
+/// The mount point above a directory, unless that is `/`.
+pub fn own_disk(host: &dyn Observe, directory: &Path) -> Result<Option<PathBuf>, HostError> {
+    Ok(mount_of(host, &existing(host, directory)?)?.filter(|disk| disk.parent().is_some()))
+}
+
+/// Whether something is mounted at this very path.
+pub fn is_mounted(host: &dyn Observe, disk: &Path) -> Result<bool, HostError> {
+    Ok(host.mounts()?.iter().any(|mount| mount.target == disk))
+}
+
 /// The mount point of the file system that has a path without links.
-pub fn mount_of(host: &dyn Observe, path: &Path) -> Result<Option<PathBuf>, HostError> {
+fn mount_of(host: &dyn Observe, path: &Path) -> Result<Option<PathBuf>, HostError> {
     Ok(Mount::containing(&host.mounts()?, path).map(|mount| mount.target.clone()))
 }
 
