@@ -7,8 +7,8 @@ use cri::Runtime;
 use host::service::ServiceAction;
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::Disruption;
-use kubeadm::actions::etcd::halt;
 use kubeadm::actions::etcd::member_host::{self, EtcdMemberHost, kubelet, start_control_plane};
+use kubeadm::actions::etcd::{disk, halt};
 use kubeadm::actions::node::settled_notes;
 use kubeadm::observed::etcd::access;
 use kubeadm::observed::manifest::Manifest;
@@ -27,6 +27,7 @@ pub(super) struct Standstill<'a> {
 impl<'a> Standstill<'a> {
     /// Changes nothing.
     pub async fn prepare(context: Context<'a>, site: &'a EtcdMemberHost) -> Result<Self, RestoreError> {
+        disk::require_mounted(context.host)?;
         let has_pods = site.service().is_none() || has_control_plane(context.host);
         Ok(Self { context, site, runtime: if has_pods { Some(site.runtime().await?) } else { None } })
     }

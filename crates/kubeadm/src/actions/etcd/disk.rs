@@ -9,10 +9,10 @@ use cluster::artifacts::layout::KUBELET_DIR;
 use host::action::Action;
 use host::files::FileSpec;
 use host::service::ServiceManager;
-use host::{Host, HostError};
+use host::{Host, HostError, Observe};
 
 use super::member_host::EtcdMemberHost;
-use super::space::{existing, own_disk};
+use super::space::{existing, is_mounted, own_disk};
 use crate::actions::unit::{DIRECTORY, Unit};
 use crate::{Context, Difference};
 
@@ -39,6 +39,32 @@ pub(crate) fn require_at_boot(context: Context<'_>) -> Result<(), HostError> {
         host.act(Action::ReloadUnits)?;
     }
     Ok(())
+}
+
+/// The mount point that the kubelet waits for, if nothing is mounted there.
+pub fn unmounted(host: &dyn Observe) -> Result<Option<PathBuf>, HostError> {
+    let text = host.read_text(&drop_in())?.unwrap_or_default();
+    let Some(disk) = text.lines().find_map(|line| line.strip_prefix("RequiresMountsFor=")) else {
+        return Ok(None);
+    };
+    Ok((!is_mounted(host, disk.as_ref())?).then(|| disk.into()))
+}
+
+/// What to do about a disk that is not mounted.
+pub fn advice() -> String {
+    format!(
+        "mount it. If the disk is gone for good, remove it from /etc/fstab, delete {}, and run `systemctl daemon-reload`",
+        drop_in().display()
+    )
+}
+
+/// Fails while the disk is not mounted, because a later mount would hide the data that is written now.
+pub fn require_mounted(host: &dyn Observe) -> Result<(), HostError> {
+    let Some(disk) = unmounted(host)? else { return Ok(()) };
+    Err(HostError::Foreign {
+        reason: format!("the disk of etcd is not mounted at {}", disk.display()),
+        help: advice(),
+    })
 }
 
 /// Lets the kubelet start without that disk again.
@@ -70,11 +96,22 @@ mod tests {
         let written = testbed.run(async |context| {
             require_at_boot(context).unwrap();
             let text = context.host.read(&drop_in()).unwrap();
+            require_mounted(context.host).unwrap();
             release(context.host).unwrap();
             assert!(!context.host.exists(&drop_in()));
             text
         });
         written.0
+    }
+
+    #[test]
+    fn no_data_is_written_while_that_disk_is_not_mounted() {
+        let mut machine = FakeHost::ready();
+        machine.file(drop_in().to_str().unwrap(), "[Unit]\nRequiresMountsFor=/srv/disk\n");
+        assert_eq!(
+            require_mounted(&machine).unwrap_err().to_string(),
+            "the disk of etcd is not mounted at /srv/disk"
+        );
     }
 
     #[test]

@@ -4,7 +4,7 @@ mod abandoned;
 pub mod alarm;
 pub mod change;
 pub mod defrag;
-pub(crate) mod disk;
+pub mod disk;
 pub mod error;
 pub mod founding;
 pub mod halt;

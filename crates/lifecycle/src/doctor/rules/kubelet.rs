@@ -8,6 +8,7 @@ use cluster::ports::KUBELET_PORT;
 use host::service::Query;
 use host::{Code, ShellWord};
 
+use kubeadm::actions::etcd::disk;
 use kubeadm::observed::{administrator_flags, evidence, this_node};
 use kubeadm::preflight;
 use kubeadm::situation::Condition;
@@ -81,7 +82,17 @@ fn stopped(look: &Look<'_>) -> Vec<Fault> {
     if !may_run(look) || is_well || is_halted || !look.is_stopped(SERVICE) {
         return Vec::new();
     }
-    let fault = Fault::cause(Part::Kubelet, Code("doctor.kubelet-stopped"), "the kubelet is stopped");
+    let cause = |message: String| Fault::cause(Part::Kubelet, Code("doctor.kubelet-stopped"), message);
+    if let Some(Some(path)) = look.observed("the disk of etcd", disk::unmounted(look.host)) {
+        let message =
+            format!("the kubelet is stopped, and the disk of etcd is not mounted at {}", path.display());
+        return vec![
+            on(look, cause(message))
+                .decide(disk::advice())
+                .repair("then start it", "systemctl start kubelet"),
+        ];
+    }
+    let fault = cause("the kubelet is stopped".into());
     vec![on(look, fault).repair("start it", "systemctl start kubelet").repaired_by(Fix::Start(SERVICE))]
 }
 
