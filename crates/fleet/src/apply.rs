@@ -28,7 +28,7 @@ use serde_json::{Value, json};
 
 use crate::FleetError;
 use crate::connection::Connection;
-use crate::file::endpoint::is_same_address;
+use crate::file::endpoint::{is_same_address, with_port};
 use crate::file::{Endpoint, HostSpec, Role, add_argument};
 use crate::hosts::Fleet;
 use crate::plan::{Plan, remembered_of};
@@ -213,7 +213,7 @@ impl Fleet<'_> {
     ) -> Result<(), FleetError> {
         let mut document = self.complete(site.host.joining(), site)?;
         document["discovery"] = json!({ "bootstrapToken": {
-            "apiServerEndpoint": self.file.endpoint_address().or(facts.endpoint.clone()),
+            "apiServerEndpoint": self.file.endpoint_address().or(facts.endpoint.clone()).map(with_port),
             "token": invitation.token,
             "caCertHashes": [facts.authority],
         } });

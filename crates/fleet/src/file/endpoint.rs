@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::num::NonZeroU8;
 
-use cluster::api::endpoint::join_host_port;
+use cluster::api::endpoint::{join_host_port, parse_host_port};
 use cluster::artifacts::node_labels;
 use cluster::ports::API_SERVER_PORT;
 use lifecycle::endpoint::proxy::PORT;
@@ -54,6 +54,14 @@ described! {
         #[changes(PerHost, "The proxies of the control-plane nodes elect a holder again. Without the field, they keep their ID.")]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub router_id: Option<NonZeroU8>,
+    }
+}
+
+/// An endpoint as `join` takes it, which requires a port.
+pub(crate) fn with_port(endpoint: String) -> String {
+    match parse_host_port(&endpoint) {
+        Ok((host, port)) if port.is_empty() => join_host_port(&host, &API_SERVER_PORT.to_string()),
+        _ => endpoint,
     }
 }
 
@@ -167,6 +175,12 @@ mod tests {
     use std::path::Path;
 
     use super::*;
+
+    #[test]
+    fn a_joining_node_gets_the_default_port() {
+        let completed = ["api", "fd00::1", "api:443"].map(|endpoint| with_port(endpoint.into()));
+        assert_eq!(completed, ["api:6443", "[fd00::1]:6443", "api:443"]);
+    }
 
     #[test]
     fn an_endpoint_is_a_proxy_or_an_address() {
