@@ -71,7 +71,10 @@ fn of_backup(file: &ClusterFile, fetched: &Fetched<'_>, wish: &RestoreWish) -> V
     let (name, backup) = (&fetched.source.name, &fetched.source.inventory);
     let loss = match fetched.time {
         Some(time) => {
-            format!("since {time} ({} ago) are lost", human_duration::short(wish.now.duration_since(time)))
+            format!(
+                "since {time} ({} ago) are lost",
+                human_duration::short(wish.now.duration_since(time.min(wish.now)))
+            )
         }
         None => format!("after revision {} are lost", backup.revision),
     };
