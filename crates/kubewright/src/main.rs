@@ -27,6 +27,11 @@ use commands::Failure;
 use commands::system::{self, IS_WINDOWS};
 use env::Surroundings;
 
+/// musl's allocator returns each large block to the kernel at once. With it, a backup takes twice as long to verify.
+#[cfg(target_env = "musl")]
+#[global_allocator]
+static ALLOCATOR: dlmalloc::GlobalDlmalloc = dlmalloc::GlobalDlmalloc;
+
 fn main() -> ExitCode {
     system::exit(run())
 }
