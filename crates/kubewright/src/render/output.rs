@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};
 use std::sync::OnceLock;
 
+use console::{Term, truncate_str};
 use host::os_text::os_text;
 use indicatif::{ProgressBar, ProgressStyle};
 use kubeadm::{CalledAs, Difference};
@@ -56,9 +57,11 @@ pub(super) fn has_status() -> bool {
     !status().is_hidden()
 }
 
-/// Replaces the status lines. An empty text removes them.
+/// Replaces the status lines. An empty text removes them. Long lines are cut, so that each host keeps one row.
 pub(super) fn show_status(lines: &str) {
-    status().set_message(visible(lines).into_owned());
+    let (lines, (_, columns)) = (visible(lines), Term::stderr().size());
+    let cut: Vec<_> = lines.lines().map(|line| truncate_str(line, columns.into(), "...")).collect();
+    status().set_message(cut.join("\n"));
     status().force_draw();
 }
 
