@@ -88,7 +88,11 @@ pub(super) fn hide_former(host: &dyn Host) -> Result<(), HostError> {
 /// Returns the patches applied to this node. Earlier releases kept no record, but left the last uploaded patches.
 pub(super) fn in_force(context: Context<'_>, memory: &Memory) -> Result<PatchFiles, HostError> {
     if let Some(patches) = &memory.patches {
-        return Ok(patches.clone());
+        // A record of 0.5.0 has the byte-order mark of a file, which is no difference.
+        return Ok(patches
+            .iter()
+            .map(|(path, text)| (path.clone(), host::text::lossy(text.as_bytes())))
+            .collect());
     }
     let sent = files_below(context.host, &context.state_directory.join(SENT))?.unwrap_or_default();
     let text = |PatchFile { path, content }| (path, host::text::lossy(&content));
