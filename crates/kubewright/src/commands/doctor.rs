@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{IsTerminal, stdin};
 use std::path::Path;
 
+use cluster::kube::{Client, Connection};
 use host::{Code, HostError};
 use kubeadm::{Context, Environment};
 use lifecycle::doctor::fix::{self, Fix, FixPlan};
@@ -43,7 +44,17 @@ fn kubeconfig<'c>(command: &'c Command<'_>) -> Option<&'c Path> {
 }
 
 fn look(command: &Command<'_>) -> Result<Diagnosis, Failure> {
-    wait(diagnose_with_kubeconfig(command.context, kubeconfig(command)))
+    with_usable_kubeconfig(command, wait(diagnose_with_kubeconfig(command.context, kubeconfig(command)))?)
+}
+
+/// A machine that is no node has only the kubeconfig to look at, so the one that the user has named must open.
+fn with_usable_kubeconfig(command: &Command<'_>, found: Diagnosis) -> Result<Diagnosis, Failure> {
+    if let Some(path) = kubeconfig(command).filter(|_| found.node.is_none() && found.status.server.is_none())
+    {
+        wait(Client::open(command.context.host, path, &Connection::default()))?
+            .map_err(|e| Failure::of(&e))?;
+    }
+    Ok(found)
 }
 
 /// The diagnosis with a Pod, if the user has asked for one.
@@ -53,7 +64,7 @@ fn if_with_pod(command: &Command<'_>) -> Option<Result<Diagnosis, Failure>> {
 }
 
 pub(super) fn diagnosis(command: &Command<'_>, request: &StatusRequest) -> Result<Diagnosis, Failure> {
-    wait(diagnose(command.context, request))
+    with_usable_kubeconfig(command, wait(diagnose(command.context, request))?)
 }
 
 /// Prints the diagnosis. Fails if something is broken.
