@@ -55,7 +55,7 @@ impl Explain for ConnectError {
     fn help(&self) -> Option<String> {
         Some(match self {
             Self::Missing { .. } => {
-                "run the command on a control-plane node, or choose a file with --kubeconfig".into()
+                "run the command on a control-plane node, or name a kubeconfig that exists".into()
             }
             Self::Host(error) => return error.help(),
             Self::Plugin { hint: Some(hint), .. } => hint.clone(),
