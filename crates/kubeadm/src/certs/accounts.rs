@@ -57,7 +57,7 @@ fn try_lockout(context: Context<'_>, home: &Path, owner: u32) -> Result<Option<S
 
 fn table(host: &dyn Observe, path: &str) -> Result<Secret<String>, HostError> {
     let content = Secret::new(host.read(Path::new(path))?.unwrap_or_default());
-    Ok(Secret::new(String::from_utf8_lossy(content.expose()).into_owned()))
+    Ok(Secret::new(host::text::lossy(content.expose())))
 }
 
 /// Whether an entry of `/etc/shadow` has passed its last day, or the last day on which its expired password could be changed.

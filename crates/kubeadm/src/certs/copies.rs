@@ -366,7 +366,7 @@ pub fn in_homes(context: Context<'_>) -> BTreeSet<PathBuf> {
 /// home in `/home`.
 pub fn of_sudo_user(host: &dyn Observe, environment: &Environment) -> Option<PathBuf> {
     let user = environment.sudo_user.as_deref()?;
-    let table = String::from_utf8_lossy(&host.read(Path::new("/etc/passwd")).ok()??).into_owned();
+    let table = host::text::lossy(&host.read(Path::new("/etc/passwd")).ok()??);
     let listed = table.lines().find_map(|line| line.strip_prefix(user)?.strip_prefix(':')?.split(':').nth(4));
     Some(listed.map_or_else(|| Path::new(HOMES).join(user), PathBuf::from).join(IN_HOME))
 }

@@ -79,13 +79,13 @@ pub fn names_proxy(variables: &[(String, String)]) -> bool {
 pub fn of_file(host: &dyn Observe, path: &Path) -> Result<ProxyVariables, HostError> {
     let text = Secret::new(host.read(path)?.unwrap_or_default());
     let unexported = |(name, value): (String, String)| (name.trim_start_matches("export ").to_owned(), value);
-    Ok(variables(&String::from_utf8_lossy(text.expose())).into_iter().map(unexported).collect())
+    Ok(variables(&host::text::lossy(text.expose())).into_iter().map(unexported).collect())
 }
 
 /// The variables of a process, by its directory in `/proc`.
 pub fn of_process(host: &dyn Observe, directory: &Path) -> Result<ProxyVariables, HostError> {
     let text = Secret::new(host.read(&directory.join("environ"))?.unwrap_or_default());
-    let text = String::from_utf8_lossy(text.expose());
+    let text = host::text::lossy(text.expose());
     let pairs = text.split('\0').filter_map(|assignment| assignment.split_once('='));
     Ok(pairs.map(|(name, value)| (name.into(), value.into())).collect())
 }

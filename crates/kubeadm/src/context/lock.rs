@@ -43,7 +43,7 @@ impl Holder {
 
 /// The run of another process that holds the lock, if any. The file alone proves nothing, because it outlives its holder.
 pub fn under_way(host: &dyn Observe) -> Option<Holder> {
-    let holder = Holder::parse(String::from_utf8_lossy(&host.read(Path::new(PATH)).ok()??).trim())?;
+    let holder = Holder::parse(host::text::lossy(&host.read(Path::new(PATH)).ok()??).trim())?;
     let runs =
         holder.pid != std::process::id() && host.exists(&PathBuf::from(format!("/proc/{}", holder.pid)));
     runs.then_some(holder)

@@ -30,8 +30,7 @@ pub(crate) fn keep(context: Context<'_>, plan: &Plan<Change>) -> Result<(), Host
             continue;
         }
         let Some(old) = KeptFile::observe(context.host, &new.path)? else { continue };
-        let (old_text, new_text) =
-            (String::from_utf8_lossy(old.content()), String::from_utf8_lossy(&new.content));
+        let (old_text, new_text) = (host::text::lossy(old.content()), host::text::lossy(&new.content));
         let settings = Vec::from_iter(overwritten_in(&new.path, &old_text, &new_text)).join(", ");
         if settings.is_empty() {
             continue;

@@ -58,9 +58,7 @@ pub async fn observe(
         let path = layout.manifests.join(format!("{component}.yaml"));
         match host.read(&path)? {
             Some(content) if content == manifest.as_bytes() => _ = paths.insert(path),
-            Some(content)
-                if component == "etcd" && is_planned(&String::from_utf8_lossy(&content), manifest) =>
-            {
+            Some(content) if component == "etcd" && is_planned(&host::text::lossy(&content), manifest) => {
                 _ = paths.insert(path);
             }
             Some(_) if is_restore && fold.state == RunState::Unfinished => _ = paths.insert(path),

@@ -71,7 +71,7 @@ impl Distribution {
     pub fn observe(host: &dyn Observe) -> Result<Self, HostError> {
         for file in FILES.map(Path::new) {
             if let Some(text) = host.read(file)? {
-                return Ok(Self::parse(&String::from_utf8_lossy(&text)));
+                return Ok(Self::parse(&host::text::lossy(&text)));
             }
         }
         Ok(Self::parse(""))

@@ -70,7 +70,7 @@ fn file_naming(host: &dyn Observe, service: &Service, proxy: &str) -> Result<Opt
     for file in files.rev() {
         let text = host::Secret::new(host.read(file)?.unwrap_or_default());
         let sets_proxy = |line: &str| !line.trim_start().starts_with(['#', ';']) && line.contains(proxy);
-        if String::from_utf8_lossy(text.expose()).lines().any(sets_proxy) {
+        if host::text::lossy(text.expose()).lines().any(sets_proxy) {
             return Ok(Some(file.clone()));
         }
     }

@@ -94,7 +94,7 @@ pub fn kubelet_manager(host: &dyn Observe) -> Result<Option<PackageManager>, Hos
     {
         return Ok(None);
     }
-    let status = String::from_utf8_lossy(&host.read(Path::new(DPKG))?.unwrap_or_default()).into_owned();
+    let status = host::text::lossy(&host.read(Path::new(DPKG))?.unwrap_or_default());
     if paragraphs(&status).any(|(name, _)| name == "kubelet") {
         return Ok(Some(PackageManager::Apt));
     }
@@ -162,7 +162,7 @@ pub fn owned(host: &dyn Observe, paths: &BTreeSet<PathBuf>) -> Result<BTreeSet<P
 
 /// The files of packages in whose place Kubewright has installed a bundle's.
 pub fn diverted(host: &dyn Observe) -> Result<Vec<PathBuf>, HostError> {
-    let text = String::from_utf8_lossy(&host.read(Path::new(DIVERSIONS))?.unwrap_or_default()).into_owned();
+    let text = host::text::lossy(&host.read(Path::new(DIVERSIONS))?.unwrap_or_default());
     // Each diversion has three lines: the file, its other place, and the package that has made it, or `:` for none.
     let own = |lines: &[&str]| match lines {
         [path, aside, ":"] if aside.strip_suffix(DIVERTED_SUFFIX) == Some(path) => Some(path.into()),

@@ -46,9 +46,7 @@ impl Service {
         let property = |name: &'static str| {
             answer.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('='))
         };
-        let text = |path: &Path| {
-            String::from_utf8_lossy(&host.read(path).ok().flatten().unwrap_or_default()).into_owned()
-        };
+        let text = |path: &Path| host::text::lossy(&host.read(path).ok().flatten().unwrap_or_default());
         property("LoadState").find(|state| *state == "loaded")?;
         let environment_files: Vec<PathBuf> =
             property("EnvironmentFiles").filter_map(|it| Some(it.rsplit_once(" (")?.0.into())).collect();
@@ -120,8 +118,7 @@ pub fn is_in_own_unit(host: &dyn Observe) -> bool {
 }
 
 fn own_cgroups(host: &dyn Observe) -> String {
-    String::from_utf8_lossy(&host.read(Path::new("/proc/self/cgroup")).ok().flatten().unwrap_or_default())
-        .into_owned()
+    host::text::lossy(&host.read(Path::new("/proc/self/cgroup")).ok().flatten().unwrap_or_default())
 }
 
 /// Whether a process belongs to a unit, given its cgroups as lines of `number:controllers:path`.

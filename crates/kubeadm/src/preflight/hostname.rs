@@ -57,7 +57,7 @@ fn lookup_failure(host: &dyn Observe, name: &str, error: &io::Error) -> String {
 /// The first name server, or the one that Go uses when there is none.
 fn name_server(host: &dyn Observe) -> String {
     let content = host.read(Path::new(RESOLVER)).ok().flatten().unwrap_or_default();
-    let text = String::from_utf8_lossy(&content);
+    let text = host::text::lossy(&content);
     let server = text.lines().find_map(|line| {
         let mut words = line.split_whitespace();
         (words.next() == Some("nameserver")).then(|| words.next()).flatten()

@@ -15,7 +15,7 @@ pub const BY_HAND: &str = "swapoff -a, and add the option noauto to the swap ent
 pub(super) fn check(view: &View<'_>) -> Option<Problem> {
     // A kernel without swap has no such file.
     let content = view.host.read(Path::new(SWAPS)).ok()??;
-    let text = String::from_utf8_lossy(&content);
+    let text = host::text::lossy(&content);
     let areas: Vec<&str> = text.lines().skip(1).filter_map(|line| line.split_whitespace().next()).collect();
     if text.lines().count() <= 1 {
         return None;

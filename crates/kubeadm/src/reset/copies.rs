@@ -135,7 +135,7 @@ impl Copies {
         let host = context.host;
         for original in [ADMIN_KUBECONFIG, SUPER_ADMIN_KUBECONFIG] {
             let Some(original) = host.read(Path::new(original))?.map(Secret::new) else { continue };
-            let text = String::from_utf8_lossy(original.expose());
+            let text = host::text::lossy(original.expose());
             let key = text.lines().find_map(|line| line.trim().strip_prefix("client-key-data: "));
             for path in in_homes(context) {
                 // A user controls the file, so it never fails a reset.
@@ -144,7 +144,7 @@ impl Copies {
                 let Some(copy) = pinned.map(|file| file.content) else { continue };
                 if copy == original {
                     self.others.push(path);
-                } else if key.is_some_and(|key| String::from_utf8_lossy(copy.expose()).contains(key)) {
+                } else if key.is_some_and(|key| host::text::lossy(copy.expose()).contains(key)) {
                     self.of_users.push(path);
                 }
             }
@@ -247,7 +247,7 @@ fn replaced_files(context: Context<'_>, certificates: &Path) -> Result<Vec<PathB
                 continue;
             }
             let content = Secret::new(host.read(&path)?.unwrap_or_default());
-            let text = String::from_utf8_lossy(content.expose());
+            let text = host::text::lossy(content.expose());
             if SIGNS_OF_KEYS.iter().any(|sign| text.contains(sign))
                 || authority.as_ref().is_some_and(|authority| authority.is_trusted_by(&text))
             {

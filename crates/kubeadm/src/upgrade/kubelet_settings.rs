@@ -109,8 +109,7 @@ impl Upgrade<'_> {
             )));
             return Ok(());
         }
-        let found =
-            parse(&String::from_utf8_lossy(&host.read(Path::new(KUBELET_CONFIG))?.unwrap_or_default()));
+        let found = parse(&host::text::lossy(&host.read(Path::new(KUBELET_CONFIG))?.unwrap_or_default()));
         if edits == Edits::Drop || !found.is_object() {
             return Ok(());
         }

@@ -25,7 +25,7 @@ impl SnapshotTimer {
         let (Some(service), Some(timer)) = (read("service")?, read("timer")?) else { return Ok(None) };
         // Drop-ins would be lost.
         let has_drop_ins = ["service.d", "timer.d"].iter().any(|kind| context.host.exists(&path(kind)));
-        let parsed = Self::parse(&String::from_utf8_lossy(&service), &String::from_utf8_lossy(&timer));
+        let parsed = Self::parse(&host::text::lossy(&service), &host::text::lossy(&timer));
         Ok(parsed.filter(|_| !has_drop_ins))
     }
 

@@ -31,7 +31,7 @@ pub(super) struct Overload {
 pub(super) fn overload(host: &dyn Observe) -> Option<Overload> {
     LIMITS.into_iter().find_map(|(resource, path, line, limit)| {
         let text = host.read(Path::new(path)).ok()??;
-        let share = parse(&String::from_utf8_lossy(&text), line)?;
+        let share = parse(&host::text::lossy(&text), line)?;
         (share >= limit).then_some(Overload { resource, share })
     })
 }

@@ -145,9 +145,7 @@ fn thresholds(config: &Value, drop_ins: &[Value], flag: &dyn Fn(&str) -> Option<
 /// A file that is no YAML has no settings, so the defaults count.
 fn load(host: &dyn Observe, path: &Path) -> Result<Option<Value>, HostError> {
     let parse = |content: Vec<u8>| {
-        yaml::parse(&String::from_utf8_lossy(&content))
-            .map(|document| document.root.to_json())
-            .unwrap_or_default()
+        yaml::parse(&host::text::lossy(&content)).map(|document| document.root.to_json()).unwrap_or_default()
     };
     Ok(host.read(path)?.map(parse))
 }

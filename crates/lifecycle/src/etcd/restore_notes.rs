@@ -124,7 +124,7 @@ impl RestoreNotes {
         let read = || -> Result<Self, HostError> {
             let record = RestoreRecord::load(context)?;
             let mark = Note::Twin.of(context).load_bytes(context.host)?;
-            let marked = mark.map(|text| String::from_utf8_lossy(text.expose()).trim_end().to_owned());
+            let marked = mark.map(|text| host::text::lossy(text.expose()).trim_end().to_owned());
             let twin_of = record.as_ref().map_or(marked, |record| record.twin_of.clone());
             Ok(Self {
                 is_replaced: record.as_ref().map_or(Ok(false), |record| record.has_stamped(context.host))?,

@@ -66,7 +66,7 @@ pub(crate) fn addresses_in_hosts_file(host: &dyn Observe, name: &str) -> Result<
         let address = words.next()?.parse().ok()?;
         words.any(|word| word.eq_ignore_ascii_case(name)).then_some(address)
     };
-    Ok(String::from_utf8_lossy(&content).lines().filter_map(address).collect())
+    Ok(host::text::lossy(&content).lines().filter_map(address).collect())
 }
 
 #[cfg(test)]

@@ -38,7 +38,7 @@ impl Planner<'_> {
         let arguments = |text: &str| KubeletFlags::parse(text).map(|flags| flags.arguments());
         let is_current = |copy: &Recovered| {
             running.as_ref().is_none_or(|running| {
-                arguments(running) == arguments(&String::from_utf8_lossy(copy.content.expose()))
+                arguments(running) == arguments(&host::text::lossy(copy.content.expose()))
             })
         };
         match (self.own_copy(lost).filter(is_current), &running) {

@@ -222,5 +222,5 @@ fn log(name: &str) -> PathBuf {
 }
 
 fn last_words(name: &str) -> Option<String> {
-    telling(&String::from_utf8_lossy(&fs::read(log(name)).ok()?).lines().collect::<Vec<_>>())
+    telling(&host::text::lossy(&fs::read(log(name)).ok()?).lines().collect::<Vec<_>>())
 }

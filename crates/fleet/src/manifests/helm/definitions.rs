@@ -173,7 +173,7 @@ impl Outline {
             return Err(HelmError::too_large());
         }
         let parse = |file: &ChartFile| {
-            objects(&String::from_utf8_lossy(&file.content))
+            objects(&host::text::lossy(&file.content))
                 .map_err(|error| HelmError::Failed(format!("{}: {}", file.path, error.reason())))
         };
         let mut all = Vec::new();

@@ -170,7 +170,7 @@ async fn read_log(host: &dyn Observe, log: &Path) -> Option<String> {
     loop {
         let content = host.read(log).ok()??;
         if !content.is_empty() || !poll.pause(deadline).await {
-            return Some(String::from_utf8_lossy(&content).into_owned());
+            return Some(host::text::lossy(&content));
         }
     }
 }

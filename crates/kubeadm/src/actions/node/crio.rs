@@ -43,7 +43,7 @@ pub fn with_sandbox(host: &dyn Observe, config: &str, pause: &str) -> Result<Str
 
 fn names_sandbox(host: &dyn Observe, path: &Path) -> bool {
     let text = host.read(path).ok().flatten().unwrap_or_default();
-    let document: Option<DocumentMut> = String::from_utf8_lossy(&text).parse().ok();
+    let document: Option<DocumentMut> = host::text::lossy(&text).parse().ok();
     let image = document.as_ref().and_then(|document| document.get("crio")?.get("image")?.get(SANDBOX));
     image.and_then(Item::as_str).is_some_and(|image| !image.is_empty())
 }

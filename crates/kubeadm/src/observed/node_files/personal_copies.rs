@@ -132,7 +132,7 @@ impl NodeFiles<'_> {
                 candidates.retain(|it| has_part(&file.path, it.name) || !has_part(&file.real_path, it.name));
                 if !candidates.is_empty() && file.info.size <= SETTINGS_SIZE_LIMIT {
                     let content = Secret::new(self.host.read(&file.real_path)?.unwrap_or_default());
-                    let text = Secret::new(String::from_utf8_lossy(content.expose()).into_owned());
+                    let text = Secret::new(host::text::lossy(content.expose()));
                     candidates.retain(|candidate| !text.expose().contains(candidate.name));
                 }
             }

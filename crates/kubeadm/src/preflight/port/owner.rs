@@ -48,7 +48,7 @@ pub fn observe(host: &dyn Observe, port: u16) -> Option<Owner> {
 /// state, queues, timer, retransmissions, user, timeout, inode.
 fn listening_sockets(host: &dyn Observe, table: &str, port: u16) -> Vec<String> {
     let content = host.read(Path::new(table)).ok().flatten().unwrap_or_default();
-    let text = String::from_utf8_lossy(&content);
+    let text = host::text::lossy(&content);
     let suffix = format!(":{port:04X}");
     text.lines()
         .filter_map(|line| {

@@ -159,7 +159,7 @@ fn has_freezer(host: &dyn Observe, mount: &Path) -> bool {
 
 fn read(host: &dyn Observe, path: &Path) -> Result<String, String> {
     let reason = match host.read(path) {
-        Ok(Some(content)) => return Ok(String::from_utf8_lossy(&content).into_owned()),
+        Ok(Some(content)) => return Ok(host::text::lossy(&content)),
         Ok(None) => "no such file or directory".into(),
         Err(error) => error.io().map_or_else(|| error.to_string(), os_text),
     };

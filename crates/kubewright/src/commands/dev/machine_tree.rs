@@ -54,7 +54,7 @@ async fn download(command: &Command<'_>, url: &str, file: &Path) -> Result<(), D
     };
     let (release, name) = url.rsplit_once('/').unwrap_or_default();
     let list = format!("{release}/{DIGESTS}");
-    let digests = String::from_utf8_lossy(&source.read(&list, LARGEST_DIGESTS).await?).into_owned();
+    let digests = host::text::lossy(&source.read(&list, LARGEST_DIGESTS).await?);
     let unlisted = || DownloadError::Form { url: list.clone(), reason: format!("it does not list {name}") };
     let sha256 = Some(digest_of(name, &digests).ok_or_else(unlisted)?);
     let request = FileRequest { what: name, url, sha256, largest: LARGEST_TREE, authorization: None };

@@ -54,7 +54,7 @@ impl<'a> BackupContents<'a> {
     }
 
     fn text(&self, path: &Path) -> Option<String> {
-        Some(String::from_utf8_lossy(self.file(path)?.expose()).into_owned())
+        Some(host::text::lossy(self.file(path)?.expose()))
     }
 
     /// The manifest that a component had. The first format of `.pki` files has none.

@@ -66,7 +66,7 @@ impl Facts {
         }
         let runtimes = cri::endpoint::listening(host);
         let text = |path: &str| -> Result<Option<String>, PrepareError> {
-            Ok(host.read(Path::new(path))?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+            Ok(host.read(Path::new(path))?.map(|bytes| host::text::lossy(&bytes)))
         };
         let is_enabled = |service: &&str| {
             let answer = host.query(Query::ServiceEnabled(service));

@@ -208,7 +208,7 @@ fn is_listed_by_others(host: &dyn Observe, place: &str) -> Result<bool, PrepareE
     // apt compares without the scheme.
     let plain =
         |url: &str| without_login(url).split_once(':').map(|(_, rest)| rest.trim_matches('/').to_owned());
-    let own = String::from_utf8_lossy(&host.read(Path::new(APT_LIST))?.unwrap_or_default()).into_owned();
+    let own = host::text::lossy(&host.read(Path::new(APT_LIST))?.unwrap_or_default());
     let mut words = own.lines().filter(|line| line.starts_with("deb")).flat_map(str::split_whitespace);
     let is_own = words.any(|word| without_login(word).contains(place));
     Ok(apt_sources(host)?.iter().any(|url| plain(url) == plain(place)) && !is_own)

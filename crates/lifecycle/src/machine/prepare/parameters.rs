@@ -85,7 +85,7 @@ pub(crate) fn wrong(host: &dyn Observe, has_ipv6: bool) -> Result<Vec<Parameter>
 /// value.
 pub(super) fn changing_with(host: &dyn Observe, name: &str) -> Result<BTreeMap<String, String>, HostError> {
     let read = |name: &str| -> Result<Option<String>, HostError> {
-        Ok(host.read(Path::new(&file(name)))?.map(|value| String::from_utf8_lossy(&value).trim().to_owned()))
+        Ok(host.read(Path::new(&file(name)))?.map(|value| host::text::lossy(&value).trim().to_owned()))
     };
     let Some(value) = read(name)? else { return Ok(BTreeMap::new()) };
     let mut changing = BTreeMap::new();

@@ -23,7 +23,7 @@ pub(crate) fn forget_registries(context: Context<'_>) -> Result<(), PrepareError
         let path = directory.join(name).join(HOSTS);
         if earlier.has_written(&path) {
             let content = Secret::new(host.read(&path)?.unwrap_or_default());
-            if String::from_utf8_lossy(content.expose()).contains("authorization") {
+            if host::text::lossy(content.expose()).contains("authorization") {
                 host.remove_file(&path)?;
             }
         }

@@ -40,7 +40,7 @@ impl RepositoryFile {
     /// The file that names the Kubernetes repository. It is private if a URL in it has a login.
     pub fn list(manager: PackageManager, content: impl Into<Vec<u8>>) -> Self {
         let (path, content) = (list_path(manager), content.into());
-        if String::from_utf8_lossy(&content).split_whitespace().any(has_login) {
+        if host::text::lossy(&content).split_whitespace().any(has_login) {
             Self::private(path, content)
         } else {
             Self::public(path, content)

@@ -36,7 +36,7 @@ pub(super) fn observe(host: &dyn Observe) -> Result<Vec<HostProcess>, HostError>
     let names = host.list(all)?.ok_or_else(|| HostError::file("list", all, ErrorKind::NotFound))?;
     let text = |id: u32, file: &str| {
         let content = host.read(&all.join(format!("{id}/{file}"))).ok()??;
-        Some(String::from_utf8_lossy(&content).into_owned())
+        Some(host::text::lossy(&content))
     };
     let link = |id: u32, file: &str| host.read_link(&all.join(format!("{id}/{file}"))).ok();
     let (first_cgroups, first_namespace) =

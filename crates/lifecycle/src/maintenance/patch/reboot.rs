@@ -76,8 +76,7 @@ fn numbers(release: &str) -> Vec<u64> {
 }
 
 fn boot_time(host: &dyn Observe) -> Result<Option<SystemTime>, HostError> {
-    let statistics =
-        String::from_utf8_lossy(&host.read(Path::new("/proc/stat"))?.unwrap_or_default()).into_owned();
+    let statistics = host::text::lossy(&host.read(Path::new("/proc/stat"))?.unwrap_or_default());
     let seconds = statistics.lines().find_map(|line| line.strip_prefix("btime ")?.trim().parse().ok());
     Ok(seconds.and_then(|seconds| SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(seconds))))
 }

@@ -43,7 +43,7 @@ const END_POLLS: usize = 150;
 const API_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn boot_id(host: &dyn Observe) -> Result<String, HostError> {
-    Ok(String::from_utf8_lossy(&host.read(Path::new(BOOT_ID))?.unwrap_or_default()).trim().into())
+    Ok(host::text::lossy(&host.read(Path::new(BOOT_ID))?.unwrap_or_default()).trim().into())
 }
 
 /// The kernel parameters for Pods that are on.

@@ -25,7 +25,7 @@ pub fn is_default(host: &dyn Observe, service: &Service) -> Result<bool, HostErr
             .is_some_and(|(key, value)| key.trim() == "LimitNOFILE" && !value.trim().is_empty())
     };
     for path in [&service.unit].into_iter().chain(&service.drop_ins) {
-        if String::from_utf8_lossy(&host.read(path)?.unwrap_or_default()).lines().any(is_limit) {
+        if host::text::lossy(&host.read(path)?.unwrap_or_default()).lines().any(is_limit) {
             return Ok(false);
         }
     }

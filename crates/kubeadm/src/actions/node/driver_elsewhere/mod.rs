@@ -54,7 +54,7 @@ pub(super) fn in_crio(
     later.sort();
     for path in later.into_iter().rev() {
         let text = host.read(&path)?.unwrap_or_default();
-        let document = parse(&String::from_utf8_lossy(&text)).ok();
+        let document = parse(&host::text::lossy(&text)).ok();
         let name = document.as_ref().and_then(|it| it.get("crio")?.get("runtime")?.get("cgroup_manager"));
         if let Some(name) = name.and_then(Item::as_str) {
             let (place, driver) = (path.display(), wanted.driver.name());
