@@ -240,7 +240,7 @@ pub enum Difference {
     /// - why: the kubelet would restart all API servers, and they cannot start without that etcd
     SurvivesLossOfEvents,
     /// - kubeadm: the kubelet starts etcd although the disk with its data is not mounted
-    /// - kubewright: `init` and upgrades make the kubelet's service require that mount
+    /// - kubewright: `init`, `join` and upgrades make the kubelet's service require that mount
     /// - why: the first member would found an empty cluster
     WaitsForEtcdDisk,
     /// - kubeadm: an API server refuses connections as soon as it is asked to stop

@@ -40,6 +40,7 @@ use crate::actions::act::{DryRun, Executor};
 use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::former_control_plane;
+use crate::actions::etcd::disk;
 use crate::actions::kubelet::registration;
 use crate::actions::rehearsal;
 use crate::change::{Change, Run, forge_for};
@@ -149,6 +150,7 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
     }
     run.carry_out(&mut executor, &plan).await?;
     notes.map(|notes| notes.save(context)).transpose()?;
+    disk::require_at_boot(context)?;
     kept_patches::save(context, config.patches_directory.as_deref(), &Selection::everything())?;
     if let Some(timers) = timers {
         certificate_timers::set_up(context, &run, &mut executor, &timers).await?;

@@ -30,7 +30,7 @@ pub(crate) fn require_at_boot(context: Context<'_>) -> Result<(), HostError> {
     let Some(member) = EtcdMemberHost::observe(host)? else { return Ok(()) };
     let kubelet = existing(host, KUBELET_DIR.as_ref())?;
     let Some(disk) = own_disk(host, &member.directory)?.filter(|disk| !kubelet.starts_with(disk)) else {
-        return Ok(());
+        return release(host);
     };
     let (path, text) = (drop_in(), Unit::drop_in().mounted(&disk).text());
     if host.read(&path)?.as_deref() != Some(text.as_bytes()) {
