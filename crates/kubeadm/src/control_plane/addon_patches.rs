@@ -61,7 +61,7 @@ pub(crate) struct SharedPatches {
 
 impl NodePatches {
     /// Reads the patches that the user or the cluster file has `given` to a run. Without a patch for an add-on, the run drops the
-    /// cluster's if they came from this node, or if the directory is empty.
+    /// cluster's if they came from this node, if the directory is empty, or if the cluster file has removed them.
     pub fn observe(
         host: &dyn Observe,
         given: Option<&str>,
@@ -73,9 +73,10 @@ impl NodePatches {
         let (drops_all, used) = (used.as_ref().is_some_and(Vec::is_empty), used.unwrap_or_default());
         let (mut decided, mut withdrawn) = (Vec::new(), Vec::new());
         for phase in PHASES.into_iter().filter(|phase| selection.includes(phase)) {
-            if drops_all || used.iter().any(|(_, its)| *its == phase) {
+            let is_given = used.iter().any(|(_, its)| *its == phase);
+            if drops_all || is_given || kept_patches::are_from_cluster_file(host, Some(phase))? {
                 decided.push(phase);
-            } else if given.is_some() || kept_patches::are_from_cluster_file(host, Some(phase))? {
+            } else if given.is_some() {
                 withdrawn.push(phase);
             }
         }
