@@ -12,7 +12,7 @@ const ID_FIELDS: [&str; 3] = ["runAsUser", "runAsGroup", "supplementalGroups"];
 
 /// What `init` renders for a component on the new host.
 pub(super) struct Rendered<'a> {
-    /// From the backup's configuration, without patches.
+    /// From the backup's configuration and patches.
     pub of_backup: &'a Manifest,
     /// From the configuration and the patches of this run.
     pub of_run: &'a Manifest,

@@ -67,11 +67,8 @@ impl SavedNode {
         if config.local_api_endpoint.bind_port == i32::from(API_SERVER_PORT) {
             config.local_api_endpoint.bind_port = endpoint.bind_port;
         }
-        let patches = restored::patches(context);
-        if config.patches_directory.as_ref().is_none_or(String::is_empty)
-            && context.host.try_exists(&patches)?
-        {
-            config.patches_directory = Some(patches.display().to_string());
+        if config.patches_directory.as_ref().is_none_or(String::is_empty) {
+            config.patches_directory = saved_patches(context)?;
         }
         let cluster = match context.host.read_lossy(&restored::saved_configuration(context))? {
             Some(cluster) => {
@@ -151,7 +148,7 @@ impl SavedNode {
         Ok(notes)
     }
 
-    /// The manifests that the backup's configuration would give this host.
+    /// The manifests that the backup's configuration and patches would give this host.
     fn render(
         &self,
         context: Context<'_>,
@@ -159,8 +156,11 @@ impl SavedNode {
         authority_keys: AuthorityKeys,
         run_as: &RunAs,
     ) -> Result<Vec<Manifest>, InitError> {
-        let mut config =
-            InitConfiguration { cluster: self.cluster.clone(), patches_directory: None, ..config.clone() };
+        let mut config = InitConfiguration {
+            cluster: self.cluster.clone(),
+            patches_directory: saved_patches(context)?,
+            ..config.clone()
+        };
         config.local_api_endpoint.bind_port = self.endpoint.bind_port;
         let etcd_user = if let RunAs::EtcdUser(user) = run_as { Some(*user) } else { None };
         let rendered =
@@ -228,6 +228,12 @@ impl SavedNode {
         }
         Ok(Step { id: "control-plane/owners".into(), phase: "control-plane", changes })
     }
+}
+
+/// The directory with the patches of the saved node, if the backup has any.
+fn saved_patches(context: Context<'_>) -> Result<Option<String>, HostError> {
+    let directory = restored::patches(context);
+    Ok(context.host.try_exists(&directory)?.then(|| directory.display().to_string()))
 }
 
 /// The manifest that an unfinished run has written. It stays, because the administrator may have corrected it.
