@@ -29,7 +29,7 @@ pub(super) struct NodeFiles {
     of_administrator: Vec<SavedFile>,
     /// The directories that those Pods require. A backup has only files, so it lacks an empty one.
     directories: Vec<PathBuf>,
-    /// What those Pods mount, and was too large for the backup.
+    /// What those Pods mount, and the backup lacks.
     skipped: Vec<PathBuf>,
     /// The links, each with its target.
     links: BTreeMap<PathBuf, PathBuf>,
@@ -66,8 +66,10 @@ impl NodeFiles {
             }
         }
         let skipped = backup.skipped_volumes().unwrap_or_default();
+        // Backups of 0.5.0 have no volumes of these Pods at all.
+        let has_volumes = backup.file(&restored::saved_host(context)).is_some();
         for (path, is_directory) in mounted {
-            if skipped.contains(&path) {
+            if skipped.contains(&path) || !has_volumes && is_directory {
                 chosen.skipped.push(path);
             } else if is_directory {
                 chosen.directories.push(path);
@@ -107,7 +109,7 @@ impl NodeFiles {
         }
         for path in self.skipped.iter().filter(|it| !is_practice && !host.exists(it)) {
             context.tell(Event::unfinished(format!(
-                "your own static Pod mounts {}, which was too large for the backup: put it in place",
+                "your own static Pod mounts {}, which the backup lacks: put it in place",
                 path.display()
             )));
         }
