@@ -60,7 +60,9 @@ fn with_usable_kubeconfig(command: &Command<'_>, found: Diagnosis) -> Result<Dia
 /// The diagnosis with a Pod, if the user has asked for one.
 fn if_with_pod(command: &Command<'_>) -> Option<Result<Diagnosis, Failure>> {
     let is_wanted = command.invocation.flags.bool(names::WITH_POD);
-    is_wanted.then(|| wait(diagnose_with_pod(command.context, kubeconfig(command))))
+    is_wanted.then(|| {
+        with_usable_kubeconfig(command, wait(diagnose_with_pod(command.context, kubeconfig(command)))?)
+    })
 }
 
 pub(super) fn diagnosis(command: &Command<'_>, request: &StatusRequest) -> Result<Diagnosis, Failure> {
