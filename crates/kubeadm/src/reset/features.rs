@@ -11,7 +11,7 @@ use crate::actions::unit::timer::end as end_timer;
 use crate::notes::{AtReset, Note};
 use crate::plan::RecordError;
 use crate::situation::{Feature, names};
-use crate::{Context, Difference, Event};
+use crate::{Context, Difference};
 
 /// The keys that stay, each with who needs it. `needs_encryption_keys` is what nothing else could decrypt.
 pub(super) fn kept_keys(
@@ -86,9 +86,6 @@ pub(super) fn remove_files(host: &dyn Host) -> Result<(), HostError> {
 pub(super) fn forget(context: Context<'_>) -> Result<(), RecordError> {
     let Context { host, state_directory, .. } = context;
     halt::release(context)?;
-    if let Some(path) = disk::unmounted(host)? {
-        context.tell(Event::unfinished(format!("the disk of etcd is not mounted at {}, so it still has all Secrets: mount it, and empty etcd's data directory", path.display())));
-    }
     disk::release(host)?;
     let directories = Feature::ALL.iter().flat_map(|it| it.owns().directories);
     directories.map(|name| state_directory.join(name)).try_for_each(|path| remove_copy(context, &path))?;

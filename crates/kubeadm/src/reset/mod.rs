@@ -40,6 +40,7 @@ pub use request::{ResetReport, ResetRequest};
 
 pub use self::features::end_timers;
 use crate::actions::components::former_control_plane;
+use crate::actions::etcd::disk;
 use crate::actions::etcd::member_host::DATA;
 use crate::config::load;
 use crate::config::selection::Selection;
@@ -52,7 +53,7 @@ use crate::plan::{Fold, Record, RunError, RunState, run as carry_out};
 use crate::preflight::run_checks;
 use crate::situation::records::{INIT, JOIN};
 use crate::situation::{Operation, Permit};
-use crate::{Context, Difference};
+use crate::{Context, Difference, Event};
 
 use backups::LeavingSender;
 use change::ResetChange;
@@ -89,6 +90,8 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         _ => None,
     };
     let recorded = recorded.map(|(_, fold)| fold);
+    // systemd may mount the disk later in the run, when etcd's directory has been found empty.
+    let unmounted_disk = disk::unmounted(context.host)?;
     let cluster = cluster_state::observe(context, &request.kubeconfig, &config.timeouts).await;
     let facts = facts::observe(context, request, &config, cluster.as_ref(), recorded.as_ref())?;
     let has_run =
@@ -170,6 +173,9 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         RunError::Step { phase, source, .. } => ResetError::Change { phase, source },
         RunError::Record(e) => ResetError::Record(e),
     })?;
+    if let Some(path) = unmounted_disk {
+        context.tell(Event::unfinished(format!("the disk of etcd was not mounted at {}, so it still has all Secrets: mount it, and empty etcd's data directory", path.display())));
+    }
     if let Some(sender) = sender {
         sender.withdraw(context).await;
     }
