@@ -109,11 +109,13 @@ mod tests {
 
     #[test]
     fn a_copy_that_has_lost_bytes_is_not_written_back() {
-        const FILE: &str = "/etc/default/kubelet";
-        let testbed = changed(&[(FILE, Some("# Z\u{fffd}rich\nA=1\n"), Some("A=2\n"))]);
+        const FILE: &str = "/var/lib/kubelet/config.yaml";
+        let (recorded, edited) =
+            (format!("# Z\u{fffd}rich\n{KUBELET}maxPods: 1\n"), format!("{KUBELET}maxPods: 2\n"));
+        let testbed = changed(&[(FILE, Some(&recorded), Some(&edited))]);
         let (refusal, host) = testbed.run(async |context| revert_listed(context).await.unwrap_err());
-        assert!(host::Diagnostic::of(&refusal).one_line().contains("/etc/default/kubelet was not UTF-8"));
-        assert_eq!(host.read(FILE.as_ref()).unwrap().unwrap(), b"A=2\n");
+        assert!(host::Diagnostic::of(&refusal).one_line().contains("config.yaml was not UTF-8"));
+        assert_eq!(host.read_text(FILE.as_ref()).unwrap().unwrap(), edited);
     }
 
     #[test]
