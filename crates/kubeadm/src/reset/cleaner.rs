@@ -17,6 +17,7 @@ use super::features;
 use super::unmount::UnmountError;
 use super::{cgroups, ipvs, restore, rules, unmount, warning, windows};
 use crate::actions::components::disruption::Disruption;
+use crate::actions::etcd::disk;
 use crate::actions::etcd::founding::found_no_cluster;
 use crate::actions::host::system_users;
 use crate::actions::kubelet::{self, service};
@@ -222,7 +223,10 @@ impl Cleaner<'_> {
     /// Restores the state that the record of `init` or `join` describes, if there is a record.
     fn restore_host(&mut self) {
         let Some(before) = &self.before else { return };
-        let (kept, failures) = restore::bring_back(self.context.host, before);
+        // The kubelet may be started again, and etcd's disk may be gone for good.
+        let released = disk::release(self.context.host);
+        let (kept, mut failures) = restore::bring_back(self.context.host, before);
+        failures.extend(released.err());
         self.kept.extend(kept.iter().filter(|path| !restore::existed(path, before)).cloned());
         if !kept.is_empty() {
             self.context.tell(Notice::Kept(kept.into_iter().collect()).into());
