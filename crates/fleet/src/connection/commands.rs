@@ -8,8 +8,9 @@ use std::time::Duration;
 use super::ssh::SshTransport;
 use super::transport::{confirm, failed};
 use crate::FleetError;
-use crate::banner::WithoutBanner;
-use crate::lines::{self, Complaint, Lines, Silence};
+use crate::connection::banner::WithoutBanner;
+use crate::connection::lines;
+use crate::connection::lines::{Complaint, Lines, Silence};
 
 /// While a command prints nothing, the host is checked at this interval.
 pub(super) const LIVENESS_CHECK_INTERVAL: Duration = Duration::from_secs(60);

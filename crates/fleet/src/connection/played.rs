@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use super::transport::{Transport, failed, title};
 use super::{Connection, Upload};
 use crate::FleetError;
+use crate::connection::hosts::{Arrival, Fleet};
 use crate::file::{ClusterFile, HostSpec};
-use crate::hosts::{Arrival, Fleet};
 
 /// A response with this reason breaks the connection, so that later calls fail too.
 pub(crate) const BROKEN: &str = "the connection has ended";

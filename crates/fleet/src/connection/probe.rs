@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use super::way;
+use crate::connection::lines;
 use crate::file::HostSpec;
-use crate::lines;
 
 /// `ssh` uses the first value of an option, so these override those of the cluster file and of the user. The timeout is short,
 /// because a server that has just refused a login responds at once.

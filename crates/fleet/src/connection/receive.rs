@@ -68,10 +68,10 @@ mod tests {
     use sha2::{Digest, Sha256};
 
     use super::*;
-    use crate::lines::Silence;
-    use crate::pace::Pace;
-    use crate::session::tests::shell;
-    use crate::session::{LARGEST_PART_BYTES, Session};
+    use crate::connection::lines::Silence;
+    use crate::connection::pace::Pace;
+    use crate::connection::session::tests::shell;
+    use crate::connection::session::{LARGEST_PART_BYTES, Session};
 
     const TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -9,8 +9,9 @@ use std::thread;
 
 use super::Connection;
 use super::transport::failed;
-use crate::banner::WithoutBanner;
-use crate::{FleetError, lines};
+use crate::FleetError;
+use crate::connection::banner::WithoutBanner;
+use crate::connection::lines;
 
 impl Connection {
     /// Calls `work` with a port on this machine that leads to `address`, as the host reaches it.

@@ -21,11 +21,11 @@ use super::receive::{WANTED, is_there, receive_program};
 use super::transport::{Transport, failed, refused, title};
 use super::{Upload, c_library, way};
 use crate::FleetError;
-use crate::banner::{WithoutBanner, after_banner};
+use crate::connection::banner::{WithoutBanner, after_banner};
+use crate::connection::lines::{Silence, each_line};
+use crate::connection::programs::Programs;
+use crate::connection::session::Session;
 use crate::file::HostSpec;
-use crate::lines::{Silence, each_line};
-use crate::programs::Programs;
-use crate::session::Session;
 
 /// The ancestor of `DIRECTORY` that exists on every host.
 const PARENT: &str = "/var/lib";
@@ -308,7 +308,7 @@ impl Transport for SshTransport {
 mod tests {
     use super::*;
     use crate::connection::COMMAND_SILENCE_TIMEOUT;
-    use crate::session::tests::shell;
+    use crate::connection::session::tests::shell;
 
     /// Returns the output of `command`, on a host whose agent is the shell script `answers`.
     fn said(answers: &str, command: &str, silence_timeout: Duration) -> Result<String, String> {

@@ -9,8 +9,8 @@ use lifecycle::protocol::{Refusal, wire};
 
 use crate::FleetError;
 use crate::advice::Adviser;
-use crate::agent::Served;
-use crate::upload::Upload;
+use crate::connection::agent::Served;
+use crate::connection::upload::Upload;
 
 /// Carries requests, commands and files to one host. `words` are arguments of this program, unless a method says otherwise.
 pub(super) trait Transport: Debug + Send + Sync {

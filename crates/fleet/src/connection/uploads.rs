@@ -12,10 +12,10 @@ use super::receive::receive_file;
 use super::ssh::SshTransport;
 use super::transport::{confirm, failed, query};
 use crate::FleetError;
-use crate::lines::Silence;
-use crate::pace::Pace;
-use crate::session::Session;
-use crate::upload::Upload;
+use crate::connection::lines::Silence;
+use crate::connection::pace::Pace;
+use crate::connection::session::Session;
+use crate::connection::upload::Upload;
 
 /// Each part costs a round trip and a process on the host, so those of a large file are large on a quick link.
 const LARGEST_PART_BYTES: usize = 8 << 20;

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::Bundle;
-use crate::patches::Patches;
+use crate::file::patches::Patches;
 
 /// A type that can appear in the cluster file.
 pub trait Described {

@@ -26,7 +26,8 @@ use yaml::{Entry, Node, Span, Value};
 
 use super::described::Described;
 use super::{ClusterFile, HostSpec, Role, State, groups};
-use crate::{FleetError, document};
+use crate::FleetError;
+use crate::file::document;
 
 /// The API version of the documents that this module adds.
 const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";

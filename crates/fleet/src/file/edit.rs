@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use yaml::{Entry, Node, Value};
 
 use super::{ClusterFile, HostSpec, MachineProvider, State, own_notation};
-use crate::draft::item;
+use crate::file::draft::item;
 
 /// The lines of a host entry: the first line, the line after the last, and the indentation of its dash.
 struct Place {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::described::{Described, choice, described};
-use crate::patches::Patches;
+use crate::file::patches::Patches;
 
 described! {
     /// A machine of the cluster. After parsing, it includes the settings of its group.

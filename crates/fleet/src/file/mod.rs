@@ -3,16 +3,20 @@
 mod addons;
 mod audit;
 mod backup;
+pub(crate) mod backup_key;
 mod bundle;
 mod component_settings;
 mod described;
+pub mod document;
 mod documents;
+pub mod draft;
 mod drain;
 mod edit;
 mod encryption;
 pub(crate) mod endpoint;
 mod faults;
 mod features;
+pub mod gitignore;
 mod groups;
 mod host_spec;
 mod http_proxy;
@@ -22,6 +26,8 @@ mod named_file;
 mod network;
 mod node;
 mod packages;
+pub mod patches;
+pub mod record;
 mod reference;
 mod schema;
 mod size;
@@ -37,7 +43,7 @@ use pki::PublicKeyPin;
 use upstream::containerd::ContainerdVersion;
 use yaml::Span;
 
-use crate::{FleetError, document};
+use crate::FleetError;
 
 use addons::Addon;
 use described::described;

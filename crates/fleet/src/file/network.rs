@@ -13,7 +13,7 @@ use yaml::Node;
 
 use super::ClusterFile;
 use super::described::Described;
-use crate::document;
+use crate::file::document;
 
 /// The Pod network of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]

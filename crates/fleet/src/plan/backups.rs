@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{Action, FleetState, Note, Plan, Step};
+use crate::connection::hosts::Dated;
 use crate::file::{ClusterFile, NEW_UIDS, Role, UID};
-use crate::hosts::Dated;
 
 const BACKUP: &str = "backup";
 

@@ -6,47 +6,17 @@ use std::collections::BTreeMap;
 use lifecycle::addons::addon_sizes::{ADDON_FIELDS, UnappliedSize};
 use lifecycle::settings::own_settings::{Altered, NODE_IP, OwnChanges};
 use lifecycle::settings::shared_settings::NETWORK;
-use serde::{Deserialize, Serialize};
 
 use super::overwritten::rewrites;
-use super::{Action, FleetState, Step};
-use crate::drift::{Difference, Kind};
+use super::{Action, FleetState, Note, Step};
 use crate::file::endpoint::{INTERFACE, ROUTER_ID, SERVER_ZONES, VIRTUAL_ADDRESS, ZONE, is_same_address};
 use crate::file::{Bundle, ClusterFile, HostSpec};
+use crate::observed::drift::{Difference, Kind};
 
 /// The key under which the cluster records the endpoint that its nodes are moving to, until all of them use it.
 pub(crate) const NEXT_ENDPOINT: &str = "endpoint";
 const PROVIDER: &str = "provider.cluster";
 const REJOIN: &str = "let the host leave with state: absent, then add it again";
-
-/// A change in the cluster file that is not applied.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Note {
-    /// The host, or `None` if the note concerns the whole cluster.
-    pub host: Option<String>,
-    /// The field of the file.
-    pub field: String,
-    /// What stays, and why.
-    pub message: String,
-    /// How to make the change.
-    pub help: String,
-    /// The note only informs: nothing has to be done before the cluster counts as what the file says.
-    #[serde(default, rename = "isAdvice")]
-    pub is_advice: bool,
-}
-
-impl Note {
-    /// A note on a change that is not made.
-    pub fn new(host: Option<&str>, field: &str, message: impl Into<String>, help: impl Into<String>) -> Self {
-        let (host, field) = (host.map(str::to_owned), field.to_owned());
-        Self { host, field, message: message.into(), help: help.into(), is_advice: false }
-    }
-
-    /// Marks the note as one that only informs.
-    pub fn advice(self) -> Self {
-        Self { is_advice: true, ..self }
-    }
-}
 
 /// The steps and notes that result from changed fields.
 #[derive(Debug, Default)]

@@ -7,8 +7,8 @@ use lifecycle::settings::own_settings::Altered;
 
 use super::changes::Consequences;
 use super::{Action, FleetState, Step};
-use crate::drift::Kind;
 use crate::file::{ClusterFile, Encryption, HostSpec};
+use crate::observed::drift::Kind;
 
 impl Consequences {
     /// For a host that becomes a node. `init` and `join` harden it, and start its local backups, themselves.

@@ -4,7 +4,7 @@ use super::changes::Consequences;
 use super::{Action, Step};
 use crate::FleetError;
 use crate::file::HostSpec;
-use crate::manifests::ManifestChanges;
+use crate::observed::manifests::{EntryChange, ManifestChanges};
 
 impl Consequences {
     /// Plans for the entries, with the steps running on `host`. `planned` are the steps for the nodes.
@@ -24,10 +24,16 @@ impl Consequences {
         if !faults.is_empty() {
             return Err(FleetError::Manifests { faults });
         }
-        let step = |(action, entry, changes): (Action, String, _)| Step {
+        let step = |(change, entry, changes): (EntryChange, String, _)| Step {
             entry: Some(entry),
             changes,
-            ..Step::new(&host.name, action)
+            ..Step::new(
+                &host.name,
+                match change {
+                    EntryChange::Apply => Action::ApplyManifests,
+                    EntryChange::Remove => Action::RemoveManifests,
+                },
+            )
         };
         Ok(Self { steps: found.steps.iter().cloned().map(step).collect(), notes: found.notes.clone() })
     }

@@ -5,11 +5,10 @@ use lifecycle::drift::Edit;
 use lifecycle::settings::own_settings::Phase;
 
 use super::{Edited, Plan};
-use crate::apply::is_of_dns;
-use crate::step::Action::{
+use crate::plan::Action::{
     ConfigureCluster, ConfigureNode, Patch, ReplacePrograms, UpgradeCluster, UpgradeNode,
 };
-use crate::step::{Action, Step};
+use crate::plan::{Action, Step};
 
 /// Files and objects, each with the steps that rewrite it from the cluster's settings, the host's patches or the
 /// bundle.
@@ -88,10 +87,15 @@ pub(super) fn rewrites(step: &Step, place: &str) -> bool {
     }
 }
 
+/// Whether a change of this setting replaces the cluster's DNS server.
+pub(crate) fn is_of_dns(field: &str) -> bool {
+    field.starts_with("dns.") || field == "imageRepository"
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::drift::{Difference, Kind};
+    use crate::observed::drift::{Difference, Kind};
 
     #[track_caller]
     fn check(step: &Step, expected: &[&str]) {

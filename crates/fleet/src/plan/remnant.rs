@@ -4,8 +4,9 @@ use host::ShellWord;
 use lifecycle::settings::KnownNode;
 
 use super::{FleetState, Note};
-use crate::etcd_members::{EtcdMembers, KnownMember};
 use crate::file::{ClusterFile, HostSpec, Role, State};
+use crate::observed::etcd_members::EtcdMembers;
+use lifecycle::etcd::known_members::KnownMember;
 
 /// What the cluster still has of a host that is marked `absent`, and is unreachable or no longer a node.
 #[derive(Clone, Copy, Debug)]

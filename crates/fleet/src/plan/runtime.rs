@@ -9,8 +9,8 @@ use upstream::containerd::{ContainerdVersion, UpgradeObstacle};
 
 use super::changes::Consequences;
 use super::{Action, FleetState, Step};
-use crate::drift::Kind;
 use crate::file::{ClusterFile, HostSpec, State};
+use crate::observed::drift::Kind;
 
 const FIELD: &str = "containerdVersion";
 

@@ -6,6 +6,9 @@ use host::Explain;
 use lifecycle::settings::labels_and_taints::Marks;
 use lifecycle::settings::own_settings::Altered;
 
+use lifecycle::settings::own_settings::BundleChanges;
+use lifecycle::settings::shared_settings::SettingChanges;
+
 use super::*;
 
 const FILE: &str = "\

@@ -11,12 +11,13 @@ use lifecycle::endpoint::proxy::PORT;
 use lifecycle::settings::KnownNode;
 use lifecycle::settings::shared_settings;
 
-use super::own_nodes::{of_other_cluster, of_other_name};
 use super::versions::{Versions, is_far, reports_older, versions};
 use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Note, Remnant, Step, member};
-use crate::drift::{self, Difference, Kind, differences};
 use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
+use crate::observed::drift;
+use crate::observed::drift::{Difference, Kind, differences};
+use crate::observed::{of_other_cluster, of_other_name};
 
 /// The cluster file and the observed state, with the hosts that play a special part in the plan.
 pub(super) struct View<'a> {

@@ -9,12 +9,12 @@ use lifecycle::settings::requests::MarkNode;
 
 use super::Run;
 use crate::FleetError;
-use crate::apply::Site;
-use crate::changes::follow_labels;
-use crate::connection::Connection;
-use crate::drift::{self, Difference};
+use crate::connection::{Connection, Site};
 use crate::file::HostSpec;
+use crate::observed::drift;
+use crate::observed::drift::Difference;
 use crate::plan::{Action, Step};
+use crate::run::changes::follow_labels;
 
 impl Run<'_> {
     pub(super) fn perform(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {

@@ -3,8 +3,16 @@
 use super::Run;
 use crate::FleetError;
 use crate::connection::Connection;
-use crate::drift::Difference;
+use crate::connection::agent::Served;
+use crate::connection::hosts::{Fleet, PARALLEL_QUERIES, all};
+use crate::observed::Edited;
+use crate::observed::drift::Difference;
 use crate::plan::{Action, Step};
+use host::parallel::in_parallel;
+use lifecycle::agent::requests::ObserveFacts;
+use lifecycle::drift::Edit;
+use lifecycle::drift::requests::{RecordBaseline, RecordRunStart};
+use std::collections::BTreeSet;
 
 impl<'a> Run<'a> {
     /// The first step that changes how nodes work.
@@ -41,5 +49,38 @@ impl<'a> Run<'a> {
         {
             self.fail(step, error);
         }
+    }
+}
+
+impl Fleet<'_> {
+    /// Records on every node that a run is starting to change it.
+    pub(crate) fn begin_all(&self, edits: &[Edited]) -> Result<(), FleetError> {
+        self.note_all(edits, |earlier| RecordRunStart { earlier })
+    }
+
+    /// Records the current state of every node as its baseline, except for `edits`, the changes by others before the
+    /// run.
+    pub fn record_baselines(&self, edits: &[Edited]) -> Result<(), FleetError> {
+        self.note_all(edits, |earlier| RecordBaseline { earlier })
+    }
+
+    fn note_all<R: Served<Answer = ()>>(
+        &self,
+        edits: &[Edited],
+        request: impl Fn(BTreeSet<Edit>) -> R + Sync,
+    ) -> Result<(), FleetError> {
+        let nodes: Vec<&Connection> = self.connections.values().collect();
+        let note = |connection: &&Connection| {
+            let is_meant = |edited: &&Edited| edited.host == connection.name;
+            let of_host = edits.iter().filter(is_meant).flat_map(|edited| &edited.edits);
+            let of_cluster = edits.iter().flat_map(|edited| &edited.edits).filter(|edit| !edit.is_of_host());
+            let earlier = of_host.chain(of_cluster).cloned().collect();
+            let facts = connection.query(&ObserveFacts)?;
+            match facts.node {
+                Some(_) => connection.query(&request(earlier)),
+                None => Ok(()),
+            }
+        };
+        all(in_parallel(&nodes, PARALLEL_QUERIES, note)).map(drop)
     }
 }

@@ -11,11 +11,10 @@ use lifecycle::settings::own_settings::Phase;
 
 use super::{HostEvent, Run};
 use crate::FleetError;
-use crate::apply::Site;
-use crate::connection::Connection;
+use crate::connection::{Connection, Site};
 use crate::file::{ClusterFile, HostSpec, Role};
 use crate::plan::{Action, Step};
-use crate::rolling::spread;
+use crate::run::rolling::spread;
 
 impl<'a> Run<'a> {
     /// Drains nodes, and replaces their programs.

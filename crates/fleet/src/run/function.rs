@@ -6,11 +6,11 @@ use std::time::Instant;
 
 use super::{Order, Run};
 use crate::FleetError;
-use crate::apply::Site;
+use crate::connection::Site;
+use crate::connection::hosts::Fleet;
 use crate::file::Role;
-use crate::function_check::FormerFunction;
-use crate::hosts::Fleet;
 use crate::plan::{Action, Step};
+use crate::run::function_check::FormerFunction;
 
 /// The steps after which their node is checked, in the order of a run, each with the way to undo it.
 const WAYS_BACK: [(Action, &str); 4] = [

@@ -7,8 +7,8 @@ use cluster::api::schema::GoDuration;
 
 use super::{HostEvent, PARALLEL_STEPS, Run};
 use crate::FleetError;
-use crate::batches::{Batches, not_ready, wait_until_ready};
 use crate::plan::{Action, Step};
+use crate::run::batches::{Batches, not_ready, wait_until_ready};
 
 impl Run<'_> {
     /// Joins the worker nodes. With batches: some of them, until all of these are Ready, then the next after a pause.

@@ -1,7 +1,7 @@
 //! Completes the upgrade of kube-proxy, which a worker that is off would hold up on all nodes.
 
 use super::{HostEvent, Run};
-use crate::apply::Site;
+use crate::connection::Site;
 use crate::plan::{Action, Step};
 
 impl Run<'_> {

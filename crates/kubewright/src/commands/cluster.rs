@@ -30,11 +30,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::artifacts::layout::THIS_PROGRAM;
-use fleet::batches::Batches;
-use fleet::file::{ClusterFile, MANIFESTS_SIZE_LIMIT};
-use fleet::hosts::{Arrival, Fleet};
-use fleet::programs::Programs;
-use fleet::{FleetError, document};
+use fleet::FleetError;
+use fleet::connection::hosts::{Arrival, Fleet};
+use fleet::connection::programs::Programs;
+use fleet::file::{ClusterFile, MANIFESTS_SIZE_LIMIT, document};
+use fleet::run::batches::Batches;
 use host::Code;
 use host::local::allow_many_open_files;
 use kubeadm::context::event::Warning;
@@ -58,7 +58,7 @@ pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
             render::print(EXAMPLE);
             Ok(())
         }
-        Cluster::Agent => wait(fleet::agent::serve(command.context, stdin(), render::print)),
+        Cluster::Agent => wait(fleet::connection::agent::serve(command.context, stdin(), render::print)),
         Cluster::Relay => {
             let address = command.invocation.positionals.first().map_or("", String::as_str);
             let unreachable = |e| {

@@ -8,6 +8,7 @@ pub(crate) mod disk_thresholds;
 mod events;
 mod failing_member;
 pub(crate) mod hosts;
+pub mod known_members;
 pub mod preparation;
 pub mod recover;
 pub mod rejoin;

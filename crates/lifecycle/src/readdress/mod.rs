@@ -4,7 +4,7 @@
 //! etcd's member list and the cluster's objects follow. The certificates lose a former address only once the host has lost it, because
 //! etcd compares the source address of a peer with its certificate.
 //!
-//! - `cluster apply` does each of these stages on all nodes (`fleet/src/moves`).
+//! - `cluster apply` does each of these stages on all nodes (`fleet/src/operations/moves`).
 //! - All nodes apply one map of addresses to their text (`cluster/src/api/address_moves.rs`), so manual edits move too. Names and
 //!   paths stay.
 //! - A swap must not be applied twice. The node's note says which file was changed last, and a ConfigMap gets the name of the run.

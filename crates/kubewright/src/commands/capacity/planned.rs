@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use fleet::file::{ClusterFile, HostSpec, State};
-use fleet::{FleetError, document};
+use fleet::FleetError;
+use fleet::file::{ClusterFile, HostSpec, State, document};
 use lifecycle::capacity::{Addon, Configuration, Facts, MAX_PODS_PER_NODE};
 use serde_json::Value;
 

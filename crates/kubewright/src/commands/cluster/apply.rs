@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use fleet::converge::Scope;
+use fleet::operations::apply::Scope;
 use fleet::plan::Plan;
 use host::Code;
 use serde_json::Value;

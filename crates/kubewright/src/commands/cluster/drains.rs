@@ -1,6 +1,6 @@
 //! Shows what the drains of a plan would meet.
 
-use fleet::drain::{DrainOutlook, MAX_SHOWN_FINDINGS};
+use fleet::plan::{DrainOutlook, MAX_SHOWN_FINDINGS};
 use host::ShellWord;
 use kubeadm::actions::node::drain::forecast::{Concern, DrainEffect, DrainFinding};
 

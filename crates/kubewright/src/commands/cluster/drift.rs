@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use fleet::FleetError;
-use fleet::hosts::Fleet;
-use fleet::plan::{Edited, FleetState, is_lost_with_upgrades};
+use fleet::connection::hosts::Fleet;
+use fleet::observed::{Edited, FleetState};
+use fleet::plan::is_lost_with_upgrades;
 use host::Code;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;

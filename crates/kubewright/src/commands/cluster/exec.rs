@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fleet::FleetError;
+use fleet::connection::hosts::Dated;
 use fleet::file::{ClusterFile, HostSpec, Role, State};
-use fleet::hosts::Dated;
-use fleet::plan::refuse_other_nodes;
+use fleet::observed::refuse_other_nodes;
 use host::Code;
 use host::diagnostic::ExitStatus;
 use host::diagnostic::Explain;

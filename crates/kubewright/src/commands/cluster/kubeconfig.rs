@@ -1,6 +1,6 @@
 //! `cluster kubeconfig`: prints the administrator's kubeconfig, for use on machines other than the nodes.
 
-use fleet::plan::member;
+use fleet::observed::member;
 use host::Code;
 
 use super::{Command, Failure, connect, file};

@@ -1,6 +1,7 @@
 //! Reports the workers that a command has left out, because they are off.
 
-use fleet::off_workers::{LeftOut, OffWorker};
+use fleet::connection::hosts::OffWorker;
+use fleet::observed::off_workers::LeftOut;
 use serde_json::{Value, json};
 
 use super::Failure;

@@ -14,10 +14,10 @@ use std::path::{Path, PathBuf};
 
 use cluster::artifacts::layout::THIS_PROGRAM;
 use fleet::FleetError;
+use fleet::file::record::FileRecord;
 use fleet::file::{MachineProvider, Role};
-use fleet::provider::cloud::Cloud;
-use fleet::provider::{Machine, Provider};
-use fleet::record::FileRecord;
+use fleet::operations::machines::provider::cloud::Cloud;
+use fleet::operations::machines::provider::{Machine, Provider};
 use pki::BootstrapToken;
 
 use super::{confirm, usage};

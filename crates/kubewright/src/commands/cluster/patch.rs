@@ -5,12 +5,12 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use fleet::FleetError;
+use fleet::connection::hosts::{Arrival, Fleet, OffWorker};
 use fleet::file::{ClusterFile, HostSpec, Role, State};
-use fleet::hosts::{Arrival, Fleet};
-use fleet::off_workers::{LeftOut, OffWorker};
-use fleet::plan::FleetState;
+use fleet::observed::FleetState;
+use fleet::observed::off_workers::LeftOut;
+use fleet::run::supply::Supplies;
 use fleet::run::{HostEvent, Order};
-use fleet::supply::Supplies;
 use lifecycle::maintenance::patch::RETURN_TIMEOUT;
 use serde_json::{Value, json};
 

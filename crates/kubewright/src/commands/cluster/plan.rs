@@ -1,8 +1,9 @@
 //! `cluster plan`: what would be done on which host.
 
-use fleet::drift::Difference;
 use fleet::file::ClusterFile;
-use fleet::plan::{Action, Basis, Edited, Foreign, Note, Plan, Step};
+use fleet::observed::drift::Difference;
+use fleet::observed::{Edited, Note};
+use fleet::plan::{Action, Basis, Foreign, Plan, Step};
 use kubeadm::situation::Summary;
 use lifecycle::drift::Edit;
 use lifecycle::maintenance::runtime_upgrade::{CHANGES_OF_CONTAINERD_2, leaves_containerd_1};

@@ -1,9 +1,10 @@
 //! `cluster reset`: deletes a whole cluster.
 
 use fleet::FleetError;
-use fleet::plan::{FleetState, teardown};
+use fleet::observed::FleetState;
+use fleet::plan::teardown;
+use fleet::run::supply::Supplies;
 use fleet::run::{HostEvent, Order};
-use fleet::supply::Supplies;
 
 use super::operator::identity;
 use super::still_needed::refuse_half;

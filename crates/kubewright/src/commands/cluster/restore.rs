@@ -1,4 +1,4 @@
-//! `cluster restore`: reads the flags, and prints the result. `fleet::restore` has the order of work.
+//! `cluster restore`: reads the flags, and prints the result. `fleet::operations::restore` has the order of work.
 
 mod fetch;
 pub(super) mod practice;
@@ -11,8 +11,10 @@ use std::path::Path;
 use fleet::FleetError;
 use fleet::connection::Upload;
 use fleet::file::{ClusterFile, Role, State};
-use fleet::function_check::ClusterFunction;
-use fleet::restore::{BackupWish, Choice, ClusterRestore, RestoreOutcome, RestoreWish, RestoredData};
+use fleet::operations::restore::{
+    BackupWish, Choice, ClusterRestore, RestoreOutcome, RestoreWish, RestoredData,
+};
+use fleet::run::function_check::ClusterFunction;
 use host::{Diagnostic, ShellWord};
 use serde_json::json;
 

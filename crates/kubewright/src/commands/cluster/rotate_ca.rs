@@ -2,10 +2,10 @@
 
 use fleet::FleetError;
 use fleet::file::{Role, State};
-use fleet::function_check::FormerFunction;
-use fleet::plan::{FleetState, member};
-use fleet::rotation::{Rotation, RotationEnd, RotationOrder};
+use fleet::observed::{FleetState, member};
+use fleet::operations::rotation::{Rotation, RotationEnd, RotationOrder};
 use fleet::run::HostEvent;
+use fleet::run::function_check::FormerFunction;
 use host::diagnostic::ExitStatus;
 use host::{Code, Diagnostic, ShellWord};
 use kubeadm::Event;

@@ -2,7 +2,7 @@
 
 use fleet::FleetError;
 use fleet::file::Role;
-use fleet::plan::{FleetState, member};
+use fleet::observed::{FleetState, member};
 use host::Code;
 use serde_json::json;
 

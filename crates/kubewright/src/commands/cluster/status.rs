@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use fleet::connection::hosts::Arrival;
 use fleet::file::{ClusterFile, HostSpec, Role, State};
-use fleet::hosts::Arrival;
-use fleet::plan::{FleetState, Remnant};
+use fleet::observed::FleetState;
+use fleet::plan::Remnant;
 use host::{Code, Explain};
 use lifecycle::settings::KnownNode;
 
@@ -109,7 +110,7 @@ fn row<'a>(
     let node = nodes.get(host.name.as_str());
     let facts = seen.hosts.get(&host.name).map(|(facts, _)| facts);
     let is_foreign =
-        facts.is_some_and(|facts| fleet::plan::of_other_cluster(file, &seen.hosts, facts).is_some());
+        facts.is_some_and(|facts| fleet::observed::of_other_cluster(file, &seen.hosts, facts).is_some());
     let without_remnant = match (facts.map(|facts| facts.node.is_some()), node) {
         _ if is_foreign => (false, FOREIGN),
         // Without any node in the list, the cluster has not been asked.

@@ -6,11 +6,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use fleet::FleetError;
-use fleet::conclusion::FailedRun;
-use fleet::drain::DrainOutlook;
 use fleet::file::ClusterFile;
-use fleet::plan::{Plan, Step};
+use fleet::plan::{DrainOutlook, Plan, Step};
 use fleet::run::HostEvent;
+use fleet::run::conclusion::FailedRun;
 use host::{Diagnostic, Explain};
 use serde_json::{Value, json};
 

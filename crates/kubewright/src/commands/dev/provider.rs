@@ -8,7 +8,7 @@ use dev::cluster::{CONFLIST, IpFamilies, add_plain, render_conflist};
 use dev::components::{Debian, ensure_debian};
 use dev::machine::{Claim, ClusterName, Lab, Machine, Oddities, Stage};
 use fleet::file::Ssh;
-use fleet::provider;
+use fleet::operations::machines::provider;
 use host::files::FileSpec;
 use serde::Deserialize;
 use serde_json::{Value, json};

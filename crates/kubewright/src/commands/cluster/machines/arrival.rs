@@ -6,14 +6,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use fleet::FleetError;
-use fleet::batches::Batches;
-use fleet::converge::Scope;
-use fleet::draft::{Login, from_addresses};
+use fleet::connection::hosts::{Arrival, Dated};
+use fleet::file::draft::{Login, from_addresses};
+use fleet::file::record::{FileRecord, by_hand};
 use fleet::file::{API_VERSION, ClusterFile, HostSpec, Hosts, KIND, MachineProvider, Role, State};
-use fleet::hosts::{Arrival, Dated};
-use fleet::provider::cloud::Cloud;
-use fleet::provider::{Answer, Machine};
-use fleet::record::{FileRecord, by_hand};
+use fleet::operations::apply::Scope;
+use fleet::operations::machines::provider::cloud::Cloud;
+use fleet::operations::machines::provider::{Answer, Machine};
+use fleet::run::batches::Batches;
 use host::Code;
 use serde_json::{Value, json};
 

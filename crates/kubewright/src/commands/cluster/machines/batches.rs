@@ -5,10 +5,10 @@ use std::thread;
 
 use cluster::api::schema::GoDuration;
 use fleet::FleetError;
-use fleet::batches::Batches;
+use fleet::file::record::FileRecord;
 use fleet::file::{Hosts, MachineProvider, Role};
-use fleet::provider::Machine;
-use fleet::record::FileRecord;
+use fleet::operations::machines::provider::Machine;
+use fleet::run::batches::Batches;
 use serde_json::{Value, json};
 
 use super::arrival::{admit, announce};

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use fleet::FleetError;
 use fleet::file::{Hosts, MachineProvider};
-use fleet::provider::cloud::Cloud;
-use fleet::provider::{Answer, Machine};
+use fleet::operations::machines::provider::cloud::Cloud;
+use fleet::operations::machines::provider::{Answer, Machine};
 
 use super::{failed, open};
 use crate::cli::names;

@@ -1,10 +1,11 @@
 //! Removes machines from their cluster and deletes them.
 
-use fleet::converge::Scope;
+use fleet::file::record::{FileRecord, by_hand};
 use fleet::file::{ClusterFile, HostSpec, Hosts, MachineProvider, Role, State};
-use fleet::plan::{Action, Plan, Step, member};
-use fleet::provider::Machine;
-use fleet::record::{FileRecord, by_hand};
+use fleet::observed::member;
+use fleet::operations::apply::Scope;
+use fleet::operations::machines::provider::Machine;
+use fleet::plan::{Action, Plan, Step};
 use host::Code;
 use kubeadm::actions::node::drain::forecast::DrainEffect;
 use serde_json::json;

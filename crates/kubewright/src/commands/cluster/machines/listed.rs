@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use fleet::belonging::{Belonging, Evidence, Mention};
-use fleet::draft::item;
+use fleet::connection::hosts::{Arrival, Dated};
+use fleet::file::draft::item;
+use fleet::file::record::FileRecord;
 use fleet::file::{ClusterFile, HostSpec, MachineProvider, Role, State};
-use fleet::hosts::{Arrival, Dated};
-use fleet::provider::Machine;
-use fleet::record::FileRecord;
+use fleet::operations::machines::belonging::{Belonging, Evidence, Mention};
+use fleet::operations::machines::provider::Machine;
 use host::diagnostic::Fault;
 use host::{Code, Explain};
 

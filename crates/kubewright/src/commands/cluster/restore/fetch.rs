@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use fleet::connection::Upload;
-use fleet::hosts::Fleet;
-use fleet::restore::{Remains, RestoreSource, RestoreWish, check_waiting, own_folder};
+use fleet::connection::hosts::Fleet;
+use fleet::operations::restore::{Remains, RestoreSource, RestoreWish, check_waiting, own_folder};
 use host::files::FileSpec;
 use jiff::Timestamp;
 use lifecycle::backup::{self, BackupError, Catalog, Destination, Inventory, Place};

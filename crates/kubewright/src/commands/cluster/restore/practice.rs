@@ -5,7 +5,7 @@ use std::path::Path;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use fleet::FleetError;
 use fleet::file::{ClusterFile, Role};
-use fleet::restore::{BackupWish, Course, Data, Remains, RestoreWish};
+use fleet::operations::restore::{BackupWish, Course, Data, Remains, RestoreWish};
 use host::{Diagnostic, ShellWord};
 use kubeadm::observed::workload_hold::WorkloadHold;
 use lifecycle::etcd::restore_notes::TWIN_WORKLOADS_START;

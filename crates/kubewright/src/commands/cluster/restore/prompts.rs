@@ -1,9 +1,9 @@
 //! The terminal's side of `cluster restore`.
 
-use fleet::converge::Purpose;
+use fleet::connection::hosts::Fleet;
 use fleet::file::ClusterFile;
-use fleet::hosts::Fleet;
-use fleet::restore::{Proposal, Remains, RestoreOperator, RestoreWish};
+use fleet::operations::apply::Purpose;
+use fleet::operations::restore::{Proposal, Remains, RestoreOperator, RestoreWish};
 use host::Code;
 use kubeadm::context::question::{self, Question};
 

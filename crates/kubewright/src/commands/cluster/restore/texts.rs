@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use fleet::file::ClusterFile;
+use fleet::operations::restore::{BackupWish, Course, Data, Leftovers, Proposal, RestoreWish};
 use fleet::plan::target;
-use fleet::restore::{BackupWish, Course, Data, Leftovers, Proposal, RestoreWish};
 use host::ShellWord;
 use serde_json::{Value, json};
 

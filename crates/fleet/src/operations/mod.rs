@@ -1,0 +1,10 @@
+//! The operations: the order of work of each `cluster` command.
+
+pub mod apply;
+mod drift;
+pub mod identity;
+pub mod machines;
+pub mod moves;
+pub mod patch;
+pub mod restore;
+pub mod rotation;

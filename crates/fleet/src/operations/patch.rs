@@ -1,0 +1,74 @@
+//! `cluster patch`: its plan, and its end. The order of hosts is that of upgrades.
+
+use std::collections::BTreeMap;
+
+use host::parallel::in_parallel;
+use lifecycle::maintenance::patch::{Order, PatchOutcome, Prospect};
+use lifecycle::maintenance::requests::{ForgetPatch, PlanPatch};
+use lifecycle::settings::KnownNode;
+
+use crate::FleetError;
+use crate::connection::Connection;
+use crate::connection::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
+use crate::observed::{member, only_own_nodes};
+use crate::plan::{Action, Plan, Step};
+
+const NOTHING_CHANGED: &str = "no host is patched";
+
+/// What a patch means for a cluster.
+#[derive(Clone, Debug)]
+pub struct Maintenance {
+    /// It has a step for each host with work.
+    pub plan: Plan,
+    /// By host.
+    pub prospects: BTreeMap<String, Prospect>,
+    /// The nodes of the cluster.
+    pub nodes: Vec<KnownNode>,
+}
+
+impl Fleet<'_> {
+    /// Asks the nodes what they would do. `only` limits them, unless it is empty.
+    pub fn plan_patch(
+        &self,
+        hosts: &BTreeMap<String, Dated>,
+        only: &[String],
+        order: &Order,
+    ) -> Result<Maintenance, FleetError> {
+        only_own_nodes(self.file, hosts, NOTHING_CHANGED)?;
+        let nodes = self.nodes(hosts)?;
+        let is_meant = |it: &&Connection| only.is_empty() || only.contains(&it.name);
+        let meant: Vec<&Connection> = self.connections.values().filter(is_meant).collect();
+        if let Some(stranger) = meant.iter().find(|it| nodes.iter().all(|node| node.name != it.name)) {
+            let help = "apply the file first, or leave the host out with --hosts";
+            return Err(FleetError::unfit(&stranger.name, "it is no node of the cluster", Some(help.into())));
+        }
+        let look = |it: &&Connection| Ok((it.name.clone(), it.query(&PlanPatch(order.clone()))?));
+        let prospects: BTreeMap<_, _> =
+            all(in_parallel(&meant, PARALLEL_QUERIES, look))?.into_iter().collect();
+        let has_work = |name: &&String| prospects.get(*name).is_some_and(|it| it.has_work() && !it.is_done);
+        let steps = self.file.hosts.iter().map(|host| &host.name).filter(has_work);
+        // A node that an earlier run has left behind counts as down, so it comes first.
+        let is_down = |node: &&KnownNode| {
+            !node.is_ready || prospects.get(&node.name).is_some_and(|it| it.is_unfinished)
+        };
+        let plan = Plan {
+            steps: steps.map(|name| Step::new(name, Action::Maintain)).collect(),
+            member: member(self.file, hosts).map(|host| host.name.clone()),
+            down: nodes.iter().filter(is_down).map(|node| node.name.clone()).collect(),
+            patch: Some(order.clone()),
+            ..Plan::default()
+        };
+        Ok(Maintenance { plan, prospects, nodes })
+    }
+
+    /// Ends a run that has patched all its hosts. Until then, they remember it, so that an interrupted run does not repeat them.
+    /// Returns what the run has left on each host that it has patched.
+    pub fn end_patch(
+        &self,
+        hosts: impl Iterator<Item = impl AsRef<str>>,
+    ) -> Result<BTreeMap<String, PatchOutcome>, FleetError> {
+        let hosts: Vec<&Connection> = hosts.filter_map(|name| self.connections.get(name.as_ref())).collect();
+        let end = |it: &&Connection| Ok(it.query(&ForgetPatch)?.map(|outcome| (it.name.clone(), outcome)));
+        Ok(all(in_parallel(&hosts, PARALLEL_QUERIES, end))?.into_iter().flatten().collect())
+    }
+}

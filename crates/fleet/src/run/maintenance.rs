@@ -1,0 +1,54 @@
+//! The patch of one host, over its reboot.
+
+use crate::FleetError;
+use crate::connection::Site;
+use crate::connection::hosts::Fleet;
+use kubeadm::actions::node::drain::Losses;
+use lifecycle::agent::requests::LockHost;
+use lifecycle::maintenance::patch::{Order, RETURN_TIMEOUT, Stage};
+use lifecycle::maintenance::requests::{BeginPatch, ObservePatchStage};
+use serde_json::json;
+use std::thread;
+use std::time::{Duration, Instant};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Fleet<'_> {
+    /// Starts the patch of a host that is drained, and follows it. `holder` describes this run, for the host's lock.
+    pub(crate) fn maintain(&self, site: Site<'_>, order: &Order, holder: &str) -> Result<(), FleetError> {
+        let host = site.connection;
+        let Losses { local_data, unmanaged } = self.file.drain.losses();
+        host.query(&BeginPatch { order: order.clone(), local_data, unmanaged })?;
+        let (mut seen, mut told) = (Instant::now(), None);
+        loop {
+            thread::sleep(POLL_INTERVAL);
+            if !host.is_open() && host.reopen().is_ok() {
+                let _ = host.query(&LockHost { holder: holder.into() });
+            }
+            let stage = match host.query(&ObservePatchStage) {
+                Ok(stage) => Some(stage),
+                // The host has answered, with the reason.
+                Err(error) if host.is_open() => return Err(error),
+                Err(_) => None,
+            };
+            match stage.as_ref().map(Stage::activity) {
+                Some(None) => return Ok(()),
+                Some(activity) if told != activity => {
+                    told = activity;
+                    (site.event)(&json!({ "event": "started", "phase": activity }));
+                }
+                _ => {}
+            }
+            if stage.is_some_and(|stage| stage != Stage::Rebooting) {
+                seen = Instant::now();
+            } else if seen.elapsed() > RETURN_TIMEOUT {
+                let reason = format!(
+                    "it has not come back within {} minutes, and stays cordoned",
+                    RETURN_TIMEOUT.as_secs() / 60
+                );
+                let help = "start it: it then uncordons itself. Run the command again for the other hosts";
+                return Err(FleetError::unfit(&host.name, &reason, Some(help.into())));
+            }
+        }
+    }
+}
