@@ -87,6 +87,17 @@ pub enum FleetError {
         /// The help that the command gave.
         help: Option<String>,
     },
+    /// The connection to a host has ended, and could not be opened again. This says nothing about its node.
+    #[error("the connection to {host} is lost: {reason}")]
+    ConnectionLost {
+        /// The name of the host in the cluster file.
+        host: String,
+        /// What `ssh` has printed.
+        reason: String,
+    },
+    /// The user has pressed Ctrl-C, and the run has ended at a safe point.
+    #[error("the run was interrupted")]
+    Interrupted,
     /// A node cannot be drained.
     #[error("the Pods of {host} cannot be moved away: {reason}")]
     Undrained {
@@ -303,7 +314,10 @@ impl Explain for FleetError {
             Self::File { .. } | Self::MissingBackupFiles { .. } => "cluster.file",
             Self::Read { .. } => "cluster.read",
             Self::NoClient(_) => "cluster.no-ssh",
-            Self::Unreachable { .. } | Self::NoRoom { .. } => "cluster.unreachable",
+            Self::Unreachable { .. } | Self::NoRoom { .. } | Self::ConnectionLost { .. } => {
+                "cluster.unreachable"
+            }
+            Self::Interrupted => "cluster.partly",
             Self::Command { .. } => "cluster.command",
             Self::Undrained { .. } => "cluster.undrained",
             Self::DrainBlocked { .. } | Self::VolumesLost { .. } => "cluster.drain-blocked",
@@ -356,6 +370,9 @@ impl Explain for FleetError {
             }
             Self::NoRoom { .. } => {
                 "free space there; to remove such a host, you can also switch it off".into()
+            }
+            Self::ConnectionLost { .. } | Self::Interrupted => {
+                "run the same command again: it does what is left".into()
             }
             Self::NoClient(_) => "install the package openssh-client".into(),
             Self::Busy { .. } => "wait until that run has ended, then run the command again".into(),

@@ -6,6 +6,7 @@ mod banner;
 mod c_library;
 mod commands;
 pub mod hosts;
+pub(crate) mod interrupt;
 pub(crate) mod lines;
 mod operation;
 mod pace;

@@ -67,8 +67,7 @@ impl Plan {
         let hosts_with = |is_meant: fn(Action) -> bool| -> BTreeSet<String> {
             self.steps.iter().filter(|step| is_meant(step.action)).map(|step| step.host.clone()).collect()
         };
-        let mut drained =
-            hosts_with(|action| action.drains() || matches!(action, Action::Maintain | Action::Remove));
+        let mut drained = hosts_with(Action::drains);
         // Later versions reach all nodes, also those that have the version of this stage already.
         if !self.then.is_empty() {
             let present = file.hosts.iter().filter(|host| host.state == State::Present);
@@ -85,7 +84,7 @@ impl Plan {
         let opens_node = |action: Action| action.creates_node() || action == Action::Mark;
         let mut after_joins = BTreeSet::new();
         if self.steps.iter().any(|step| opens_node(step.action)) {
-            after_joins = &drained - &hosts_with(Action::drains);
+            after_joins = &drained - &hosts_with(Action::drains_for_a_while);
         }
         PlannedDrains { drained, leaving, after_joins, losses: file.drain.losses() }
     }

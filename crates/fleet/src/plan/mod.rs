@@ -1,5 +1,6 @@
 //! Plans the steps that bring the hosts in line with the cluster file. Has no side effects.
 
+mod action;
 mod backup_key;
 mod backups;
 mod bundles;
@@ -32,6 +33,8 @@ use crate::connection::hosts::OffWorker;
 use crate::file::{ClusterFile, Role};
 use crate::observed::drift::{Difference, Kind};
 use crate::observed::{Edited, FleetState, Note, member, only_own_nodes};
+pub use action::{Action, Restart};
+pub(crate) use action::{Gate, Pace, Recovery};
 pub use backups::{other_cluster, target, twin_of};
 use changes::Consequences;
 pub(crate) use changes::{NEXT_ENDPOINT, remembered_of};
@@ -42,7 +45,7 @@ pub use overwritten::is_lost_with_upgrades;
 pub(crate) use overwritten::is_of_dns;
 pub use remnant::Remnant;
 pub use runtime::runtime_warnings;
-pub use step::{Action, Step};
+pub use step::Step;
 pub use teardown::teardown;
 pub use versions::{minor_versions_before, oldest};
 use view::View;
@@ -324,8 +327,13 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     // Workers come after control-plane nodes, so that no kubelet gets newer than an API server.
     let is_of_worker = |step: &Step| host_of(step).is_some_and(|host| host.role == Role::Worker);
     let down = seen.nodes.iter().filter(|node| !node.is_ready).map(|node| node.name.clone()).collect();
-    steps.sort_by_key(|step| (step.place(&down), step.action.is_rolling() && is_of_worker(step)));
-    runtime::begin_with_worker(&mut steps, is_of_worker);
+    steps.sort_by_key(|step| {
+        (
+            step.place(&down),
+            matches!(step.action.pace(), Pace::WorkerFirst | Pace::ControlPlaneFirst) && is_of_worker(step),
+        )
+    });
+    begin_with_worker(&mut steps, is_of_worker);
     let gone: BTreeSet<String> =
         steps.iter().filter(|step| step.action == Action::Forget).map(|step| step.host.clone()).collect();
     let is_forgotten = |node: &&KnownNode| gone.contains(&node.name);
@@ -365,6 +373,18 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         hosts: seen.hosts.iter().map(|(name, (found, _))| Basis::of(name, found)).collect(),
     };
     plan.mind_bundles(file, seen).mind_backups(file, seen).mind_backup_key(file, seen)
+}
+
+/// Lets a worker node be the first to get a change, because its failure costs no etcd member. The steps are sorted.
+fn begin_with_worker(steps: &mut [Step], is_of_worker: impl Fn(&Step) -> bool) {
+    for group in steps.chunk_by_mut(|one, other| one.action == other.action) {
+        let worker =
+            group.iter().position(|step| step.action.pace() == Pace::WorkerFirst && is_of_worker(step));
+        worker
+            .and_then(|worker| group.get_mut(..=worker))
+            .into_iter()
+            .for_each(|before| before.rotate_right(1));
+    }
 }
 
 /// Finds hosts that share an identity, as cloned machines do. A cluster would take them for one machine.

@@ -95,18 +95,6 @@ fn flaws(found: impl Iterator<Item = ContainerdVersion>, wanted: Option<Containe
     resulting.into_iter().filter_map(warning).collect()
 }
 
-/// Lets a worker node be the first to get a new containerd, because its failure costs no etcd member. The steps are sorted.
-pub(super) fn begin_with_worker(steps: &mut [Step], is_of_worker: impl Fn(&Step) -> bool) {
-    for group in steps.chunk_by_mut(|one, other| one.action == other.action) {
-        let worker =
-            group.iter().position(|step| step.action == Action::UpgradeRuntime && is_of_worker(step));
-        worker
-            .and_then(|worker| group.get_mut(..=worker))
-            .into_iter()
-            .for_each(|before| before.rotate_right(1));
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

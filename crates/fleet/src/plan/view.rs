@@ -273,7 +273,7 @@ impl<'a> View<'a> {
         let finishes_runtime = steps.iter().any(|step| step.action == Action::UpgradeRuntime);
         let runtime = || self.unfinished(host, Condition::Runtime).filter(|_| !finishes_runtime);
         let Remark { message, help } = self.unfinished(host, Condition::Patch).or_else(runtime)?;
-        steps.iter().any(|step| step.action.drains()).then(|| format!("{message}; {help}"))
+        steps.iter().any(|step| step.action.drains_for_a_while()).then(|| format!("{message}; {help}"))
     }
 
     fn upgrade(&self, host: &HostSpec, found: &HostFacts) -> Result<Vec<Action>, String> {

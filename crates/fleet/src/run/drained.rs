@@ -88,8 +88,7 @@ impl<'a> Run<'a> {
 
     pub(super) fn drain(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
         let is_unmended = |name: &String| {
-            let mends =
-                |action: Action| action.drains() || matches!(action, Action::Maintain | Action::Uncordon);
+            let mends = |action: Action| action.drains_for_a_while() || action == Action::Uncordon;
             !self.outcome().done.iter().any(|step| step.host == *name && mends(step.action))
         };
         let workers = self.fleet.file.present(Role::Worker).map(|host| &host.name);

@@ -21,6 +21,7 @@ mod locks;
 mod maintenance;
 mod manifests;
 mod ports;
+mod rollback;
 mod rolling;
 pub mod supply;
 
@@ -250,6 +251,7 @@ impl<'a> Run<'a> {
                 return Ok(());
             }
         }
+        crate::connection::interrupt::check()?;
         self.confirm(connection)?;
         (self.order.on_event)(&step.host, HostEvent::Begun(step.action));
         work(Site {

@@ -1,14 +1,14 @@
 //! The requests about Node objects.
 
-use cluster::kube::{ApiError, ObjectPath};
+use cluster::kube::{ApiError, Deadline, ObjectPath};
 use host::failed_reads::AfterFailedRead;
 use kubeadm::actions::node::drain::forecast::{DrainForecast, PlannedDrains, foresee};
-use kubeadm::actions::node::drain::{closed_for, is_down, leftovers};
+use kubeadm::actions::node::drain::{close, closed_for, is_down, leftovers};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{NodeError, administrator, uncordon_node};
-use crate::protocol::{Agent, Refusal, Request};
+use crate::protocol::{Agent, Refusal, Request, SHORT_TIMEOUT};
 
 /// Says what would block the drains of a run, or be lost by them.
 #[derive(Serialize, Deserialize)]
@@ -75,6 +75,25 @@ impl Request for StopLeftoverPods {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(leftovers::stop(agent.context.host, &self.pods).await?)
+    }
+}
+
+/// Cordons a node that does not work, until [`UncordonNode`].
+#[derive(Serialize, Deserialize)]
+pub struct CordonNode {
+    /// The name of the node.
+    pub node: String,
+}
+
+impl Request for CordonNode {
+    type Answer = ();
+    const NAME: &str = "cordon";
+    const DOING: &str = "cordoning a node";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let client = administrator(agent.context, None).await?;
+        close(&client, &self.node, Some("failed-check"), Deadline::after(SHORT_TIMEOUT)).await?;
+        Ok(())
     }
 }
 

@@ -50,7 +50,7 @@ serve! {
     lifecycle::maintenance::requests => [
         FindNewestPackage, PlanPatch, BeginPatch, ObservePatchStage, ForgetPatch,
     ],
-    lifecycle::node::requests => [UncordonNode, ForeseeDrains, ObserveNodeService, StopLeftoverPods],
+    lifecycle::node::requests => [CordonNode, UncordonNode, ForeseeDrains, ObserveNodeService, StopLeftoverPods],
     lifecycle::readdress::requests => [
         ListStoredNodes, PlanMove, CheckMoveOutage, BeginMove, SetDetours, UpdateNextMember,
         SwitchWithoutWaiting, SwitchAddresses, FinishMove, TrustAddresses, EndMove,

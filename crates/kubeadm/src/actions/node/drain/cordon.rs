@@ -3,7 +3,7 @@
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use serde_json::{Value, json};
 
-use super::{Drain, node_path};
+use super::node_path;
 use crate::Reporter;
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
@@ -39,28 +39,29 @@ async fn open(client: &Client, path: &ObjectPath) -> Result<bool, ApiError> {
     client.patch_strategic(path, &patch).await.map(|_| true)
 }
 
-/// Cordons a node. Returns `false` if somebody else had cordoned it already.
-pub(super) async fn close(
+/// Cordons a node. With a `reason`, Kubewright may uncordon it later. Returns `false` if somebody else had cordoned it already.
+pub async fn close(
     client: &Client,
-    wanted: &Drain,
+    name: &str,
+    reason: Option<&str>,
     deadline: Deadline<'_>,
 ) -> Result<bool, ChangeError> {
-    let path = node_path(&wanted.node)?;
+    let path = node_path(name)?;
     let close = async |client: &Client| {
         let node = client.get(&path).await?;
         let is_ours = closed_for(&node).is_some();
         // A drain without a reason drops the annotation, so that the node stays cordoned.
-        if is_closed(&node) && (wanted.reason.is_some() || !is_ours) {
+        if is_closed(&node) && (reason.is_some() || !is_ours) {
             return Ok(is_ours);
         }
         let patch = json!({
-            "metadata": { "annotations": { CLOSED_FOR: wanted.reason } },
+            "metadata": { "annotations": { CLOSED_FOR: reason } },
             "spec": { "unschedulable": true },
         });
         client.patch_strategic(&path, &patch).await.map(|_| true)
     };
     let closed = client.persist(deadline, Poll::shared(), ApiError::is_final, close).await;
-    closed.map_err(ChangeError::api(format!("cannot cordon node {}", wanted.node)))
+    closed.map_err(ChangeError::api(format!("cannot cordon node {name}")))
 }
 
 /// Why Kubewright cordoned a node; `None` if it did not.
@@ -86,7 +87,7 @@ fn is_closed(node: &Value) -> bool {
 mod tests {
     use cluster::kube::Connection;
 
-    use super::super::{API_TIMEOUT, Losses};
+    use super::super::API_TIMEOUT;
     use super::*;
     use crate::testbed::Testbed;
     use crate::testbed::api::Api;
@@ -128,11 +129,10 @@ mod tests {
                 }
                 (200, node.clone())
             });
-            let wanted = Drain { node: "a".into(), reason, losses: Losses::default(), limit: API_TIMEOUT };
             let (closed, _) = Testbed::new(FakeHost::ready()).run(async |_| {
                 let client =
                     Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
-                close(&client, &wanted, Deadline::after(API_TIMEOUT)).await
+                close(&client, "a", reason, Deadline::after(API_TIMEOUT)).await
             });
             assert!(closed.is_ok());
             assert_eq!(

@@ -22,7 +22,7 @@ use std::time::Duration;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use serde_json::Value;
 
-pub use cordon::{closed_for, reopen};
+pub use cordon::{close, closed_for, reopen};
 pub use eviction::check_eviction;
 pub use fate::Losses;
 pub use readiness::is_down;
@@ -87,7 +87,7 @@ pub async fn perform(context: Context<'_>, client: &Client, wanted: &Drain) -> R
     let tell = |notice: NodeNotice| reporter.event(&Notice::from(notice).into());
     let asked = || Deadline::after(API_TIMEOUT).told_to(&reporter);
     check(client, wanted, reporter).await?;
-    tell(if cordon::close(client, wanted, asked()).await? {
+    tell(if close(client, &wanted.node, wanted.reason, asked()).await? {
         NodeNotice::Closed(wanted.node.clone())
     } else {
         NodeNotice::ClosedBefore(wanted.node.clone())
