@@ -10,7 +10,30 @@ use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::config_file::ConfigFileError;
 use thiserror::Error;
 
-use crate::advice::concerns_only_file;
+/// What follows a field of the cluster file, in backticks, in the advice of a host.
+pub(crate) const IN_FILE: &str = " in the cluster file";
+
+/// The programs whose command lines messages quote. Flags after one of these names belong to that command.
+const PROGRAMS: [&str; 18] = [
+    "ansible-inventory",
+    "containerd.exe",
+    "crictl",
+    "ctr",
+    "curl",
+    "etcdctl",
+    "etcdutl",
+    "firewall-cmd",
+    "helm",
+    "ipvsadm",
+    "journalctl",
+    "kubeadm",
+    "kubectl",
+    "kubewright",
+    "rpm",
+    "semanage",
+    "sudo",
+    "systemctl",
+];
 
 /// Why a cluster could not be brought in line with its cluster file.
 #[derive(Debug, Error)]
@@ -294,7 +317,13 @@ impl FleetError {
 
 /// Says where the help of hosts is followed. On this machine, the same command could harm another node.
 fn help_of_hosts(hosts: &str, help: &str) -> String {
-    if concerns_only_file(help) { format!("for {hosts}: {help}") } else { format!("on {hosts}: {help}") }
+    let concerns_only_file = help.contains(&format!("`{IN_FILE}")) && !names_program(help);
+    if concerns_only_file { format!("for {hosts}: {help}") } else { format!("on {hosts}: {help}") }
+}
+
+/// Whether the text has a command line of a known program.
+pub(crate) fn names_program(text: &str) -> bool {
+    text.split_whitespace().any(|word| PROGRAMS.contains(&word.trim_start_matches(['$', '(', '`', '\''])))
 }
 
 impl Explain for FleetError {

@@ -1,5 +1,6 @@
 //! The connection to one host: requests to its agent, commands of this program, and uploads.
 
+pub mod advice;
 pub mod agent;
 pub(crate) mod api_access;
 mod banner;
@@ -31,11 +32,11 @@ use lifecycle::agent::facts::HostFacts;
 use serde_json::Value;
 
 use crate::FleetError;
-use crate::advice::Adviser;
 use crate::connection::agent::Served;
 use crate::connection::programs::Programs;
 pub use crate::connection::upload::Upload;
 use crate::file::HostSpec;
+use advice::Adviser;
 pub(crate) use commands::COMMAND_SILENCE_TIMEOUT;
 use operation::OperationOutput;
 pub(crate) use probe::is_unresponsive;

@@ -3,9 +3,9 @@
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::advice::Adviser;
 use super::transport::title;
 use crate::FleetError;
-use crate::advice::Adviser;
 
 /// The error in the report of an operation that has failed.
 #[derive(Default, Deserialize)]

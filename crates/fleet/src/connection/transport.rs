@@ -8,7 +8,7 @@ use lifecycle::agent::requests::ConfirmClusterLock;
 use lifecycle::protocol::{Refusal, wire};
 
 use crate::FleetError;
-use crate::advice::Adviser;
+use crate::connection::advice::Adviser;
 use crate::connection::agent::Served;
 use crate::connection::upload::Upload;
 

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use cluster::release::Release;
-use fleet::advice::{COUNTERPARTS, Counterpart, NODE_COMMANDS, bare_flags, counterpart};
+use fleet::connection::advice::{COUNTERPARTS, Counterpart, NODE_COMMANDS, bare_flags, counterpart};
 
 use super::manual::{command_lines, unknown_word};
 use super::{CalledAs, Edition, all_places, place_of};
@@ -215,7 +215,7 @@ fn advice_of_nodes_has_no_flag_without_a_counterpart() {
         let uncovered = flags.filter(|flag| counterpart(command, flag.name).is_none());
         wrong.extend(uncovered.map(|flag| format!("{command} --{}", flag.name)));
     }
-    assert_none("give these a row in fleet/src/advice/table.rs", &wrong);
+    assert_none("give these a row in fleet/src/connection/advice/table.rs", &wrong);
 }
 
 #[test]

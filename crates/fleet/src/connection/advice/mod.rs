@@ -11,10 +11,10 @@ use host::ShellWord;
 use lifecycle::protocol::uploads;
 use serde_json::Value;
 
+use crate::error::IN_FILE;
+
 pub use mentions::{BareFlag, bare_flags};
 pub use table::{COUNTERPARTS, Counterpart, NODE_COMMANDS, counterpart};
-
-const IN_FILE: &str = " in the cluster file";
 
 /// The command on a host that has given advice.
 #[derive(Clone, Copy, Debug)]
@@ -89,11 +89,6 @@ impl Adviser<'_> {
             words.map(|word| if word.starts_with(uploads::DIRECTORY) { "COPY-OF-YOUR-FILE" } else { word });
         format!("kubewright {} {written}", ShellWord::line(words.filter(|word| *word != "--yes")))
     }
-}
-
-/// Whether fitted advice is followed on this machine, because it names a field of the cluster file and no command.
-pub(crate) fn concerns_only_file(advice: &str) -> bool {
-    advice.contains(&format!("`{IN_FILE}")) && !mentions::names_program(advice)
 }
 
 #[cfg(test)]

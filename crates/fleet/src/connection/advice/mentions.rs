@@ -2,27 +2,7 @@
 
 use std::ops::Range;
 
-/// The programs whose command lines messages quote. Flags after one of these names belong to that command.
-const PROGRAMS: [&str; 18] = [
-    "ansible-inventory",
-    "containerd.exe",
-    "crictl",
-    "ctr",
-    "curl",
-    "etcdctl",
-    "etcdutl",
-    "firewall-cmd",
-    "helm",
-    "ipvsadm",
-    "journalctl",
-    "kubeadm",
-    "kubectl",
-    "kubewright",
-    "rpm",
-    "semanage",
-    "sudo",
-    "systemctl",
-];
+use crate::error::names_program;
 
 /// A flag without its command, as in "add --force".
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,11 +18,6 @@ pub struct BareFlag<'a> {
 /// Returns the bare flags of a text, in order.
 pub fn bare_flags(text: &str) -> Vec<BareFlag<'_>> {
     text.match_indices("--").filter_map(|(start, _)| flag_at(text, start)).collect()
-}
-
-/// Whether the text has a command line of a known program.
-pub(super) fn names_program(text: &str) -> bool {
-    text.split_whitespace().any(|word| PROGRAMS.contains(&word.trim_start_matches(['$', '(', '`', '\''])))
 }
 
 fn flag_at(text: &str, start: usize) -> Option<BareFlag<'_>> {
