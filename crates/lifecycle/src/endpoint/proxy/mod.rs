@@ -11,6 +11,7 @@ mod interval;
 mod jitter;
 mod known;
 mod refresh;
+pub mod requests;
 mod run;
 mod server;
 mod settings;
@@ -25,6 +26,7 @@ use cluster::api::endpoint::join_host_port;
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use host::Observe;
 use kubeadm::Context;
+use serde::{Deserialize, Serialize};
 
 pub use cluster::ports::PROXY_PORT as PORT;
 pub use interval::{shutdown_delay_for, shutdown_delay_on};
@@ -45,7 +47,7 @@ use server::ApiServer;
 use settings::{Listener, Settings};
 
 /// The requested settings of the proxy. Settings that are not given stay as they are.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ProxyRequest {
     /// API servers, as `host[:port][=zone]`, that replace the known ones. Optional on a node of a cluster.
     pub servers: Vec<String>,
