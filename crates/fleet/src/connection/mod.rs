@@ -29,6 +29,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use lifecycle::agent::facts::HostFacts;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
 use crate::FleetError;
@@ -151,9 +152,25 @@ impl Connection {
         self.transport.execute(words, &line)
     }
 
-    /// Runs an operation of this program, passes its events to `event`, and returns its report.
-    pub fn operate(&self, words: &[&str], input: &[u8], event: impl Fn(&Value)) -> Result<Value, FleetError> {
-        self.operate_with_timeout(COMMAND_SILENCE_TIMEOUT, words, input, event)
+    /// Runs an operation of this program, and passes its events to `event`.
+    pub(crate) fn operate(
+        &self,
+        words: &[&str],
+        input: &[u8],
+        event: impl Fn(&Value),
+    ) -> Result<(), FleetError> {
+        self.operate_for_report(words, input, event).map(|IgnoredAny| ())
+    }
+
+    /// Like [`Self::operate`], and returns the fields of the report that `R` has.
+    pub(crate) fn operate_for_report<R: DeserializeOwned + Default>(
+        &self,
+        words: &[&str],
+        input: &[u8],
+        event: impl Fn(&Value),
+    ) -> Result<R, FleetError> {
+        let report = self.operate_with_timeout(COMMAND_SILENCE_TIMEOUT, words, input, event)?;
+        operation::parse_report(&self.name, words, &report)
     }
 
     /// Like [`Self::operate`], with a custom limit on how long the operation may print nothing.

@@ -1,6 +1,7 @@
 //! Reads what an operation prints with `-o json`: its events, and last its report.
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::advice::Adviser;
@@ -61,6 +62,17 @@ impl OperationOutput {
     }
 }
 
+/// Parses the report of the operation with these `words`.
+pub(super) fn parse_report<R: DeserializeOwned + Default>(
+    host: &str,
+    words: &[&str],
+    report: &Value,
+) -> Result<R, FleetError> {
+    Option::deserialize(report).map(Option::unwrap_or_default).map_err(|e| {
+        FleetError::unfit(host, &format!("the report of {} is not understood: {e}", title(words)), None)
+    })
+}
+
 fn text(value: &Value) -> Option<String> {
     value.as_str().map(str::to_owned)
 }
@@ -82,6 +94,19 @@ mod tests {
             FleetError::Command { reason, help, .. } => (reason, help),
             other => panic!("{other:?}"),
         }
+    }
+
+    #[test]
+    fn a_report_that_is_not_understood_is_not_an_empty_one() {
+        #[derive(Default, Deserialize)]
+        #[serde(default)]
+        struct Report {
+            nodes: Vec<String>,
+        }
+        let nodes = |report| parse_report("cp1", &["reset"], &report).map(|Report { nodes }| nodes).ok();
+        assert_eq!(nodes(json!({ "result": "done", "nodes": ["cp2"] })), Some(vec!["cp2".to_owned()]));
+        assert_eq!(nodes(json!({ "result": "already-done" })), Some(Vec::new()));
+        assert_eq!(nodes(json!({ "nodes": [{ "name": "cp2" }] })), None);
     }
 
     #[test]

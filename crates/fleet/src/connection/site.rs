@@ -26,7 +26,7 @@ pub(crate) struct Site<'a> {
 
 impl Site<'_> {
     pub(crate) fn operate(&self, words: &[&str], input: &[u8]) -> Result<(), FleetError> {
-        self.connection.operate(words, input, self.event).map(drop)
+        self.connection.operate(words, input, self.event)
     }
 
     /// Reports that a part of the step begins.

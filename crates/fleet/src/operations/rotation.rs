@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use host::Diagnostic;
 use host::parallel::in_parallel;
-use lifecycle::rotation::{Replacement, Step};
+use lifecycle::rotation::{Next, Replacement, Step};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -66,25 +66,14 @@ struct ControlPlanePhase {
     phase: Option<String>,
 }
 
-/// The `next` field of a report.
-#[derive(Deserialize)]
-struct Next {
-    step: Step,
-    nodes: Vec<String>,
-}
-
-impl Next {
-    /// What the report of a host names as the next step; `None` if no rotation is in progress.
-    fn of(host: &str, report: &Value) -> Result<Option<Self>, FleetError> {
-        Option::deserialize(&report["next"]).map_err(|e| {
-            let help = "use the same version of Kubewright here and on that host".to_owned();
-            FleetError::unfit(
-                host,
-                &format!("the next step of the rotation is not known here: {e}"),
-                Some(help),
-            )
-        })
-    }
+/// The report of a step.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct RotationReport {
+    /// `None` if no rotation is in progress.
+    next: Option<Next>,
+    /// The key with which the other control-plane nodes receive the new keys.
+    certificate_key: Option<String>,
 }
 
 /// Runs a CA rotation on hosts that are all known to be nodes of one cluster.
@@ -144,7 +133,8 @@ impl<'a> Rotation<'a> {
         on_event: &(dyn Fn(&str, &Value) + Sync),
     ) -> Result<RotationEnd, FleetError> {
         let run = |host: &Connection, words: &[&str], input: &str| {
-            host.operate(&[&COMMAND, words].concat(), input.as_bytes(), |event| on_event(&host.name, event))
+            let on_event = |event: &Value| on_event(&host.name, event);
+            host.operate_for_report::<RotationReport>(&[&COMMAND, words].concat(), input.as_bytes(), on_event)
         };
         let mut report = match order {
             RotationOrder::Start(roots) => run(self.leader, &words("start", roots), "")?,
@@ -153,10 +143,10 @@ impl<'a> Rotation<'a> {
             RotationOrder::Continue if self.lacks_keys => run(self.leader, &words("start", &[]), "")?,
             RotationOrder::Continue | RotationOrder::Finish(_) => run(self.leader, &["continue"], "")?,
         };
-        let key = report["certificateKey"].as_str().map(str::to_owned);
+        let key = report.certificate_key.take();
         let mut failed_workers = BTreeSet::new();
         for _ in 0..MOST_ROUNDS {
-            let Some(Next { step, nodes }) = Next::of(&self.leader.name, &report)? else {
+            let Some(Next { step, nodes }) = report.next else {
                 let is_aborted = matches!(order, RotationOrder::Abort);
                 return Ok(RotationEnd::Ended(self.replacement.clone().filter(|_| !is_aborted)));
             };
@@ -239,7 +229,8 @@ mod tests {
 
     #[test]
     fn an_unknown_step_is_not_the_end_of_the_rotation() {
-        let step = |report| Next::of("cp1", &report).map(|next| next.map(|next| next.step)).ok();
+        let step =
+            |report: Value| RotationReport::deserialize(report).map(|it| it.next.map(|next| next.step)).ok();
         assert_eq!(step(json!({ "state": "finished" })), Some(None));
         assert_eq!(step(json!({ "next": { "step": "finish", "nodes": [] } })), Some(Some(Step::Finish)));
         assert_eq!(step(json!({ "next": { "step": "of-a-later-version", "nodes": [] } })), None);

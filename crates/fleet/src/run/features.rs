@@ -21,22 +21,14 @@ use crate::plan::{Action, Plan};
 /// Each of the three steps of a change of keys visits each control-plane node, and the first may do so twice.
 const VISITS: usize = 6;
 
-/// The part of the report of `encryption` that says where the change continues.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+/// The report of `encryption`.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 struct KeyChangeReport {
-    #[serde(default)]
+    /// The nodes that have to continue the change. Empty if it has ended.
     other_nodes: Vec<String>,
-}
-
-impl KeyChangeReport {
-    /// The node that has to continue the change; `None` if the change has ended.
-    fn next_node(host: &str, report: &Value) -> Result<Option<String>, FleetError> {
-        let report = Option::<Self>::deserialize(report).map_err(|e| {
-            FleetError::unfit(host, &format!("the report on the change of keys is not understood: {e}"), None)
-        })?;
-        Ok(report.and_then(|report| report.other_nodes.into_iter().next()))
-    }
+    /// The name of the key that encrypts, once the change has ended.
+    key: Option<String>,
 }
 
 impl Fleet<'_> {
@@ -114,12 +106,12 @@ impl Fleet<'_> {
         )
     }
 
-    /// Replaces the key that encrypts Secrets, on all control-plane nodes. Returns the last report.
+    /// Replaces the key that encrypts Secrets, on all control-plane nodes. Returns the name of the new key.
     pub fn rotate_key(
         &self,
         hosts: &BTreeMap<String, Dated>,
         on_event: &dyn Fn(&str, &Value),
-    ) -> Result<Value, FleetError> {
+    ) -> Result<Option<String>, FleetError> {
         only_own_nodes(self.file, hosts, "nothing is changed")?;
         let first = member(self.file, hosts).and_then(|host| self.connections.get(&host.name));
         let first = first.ok_or_else(|| {
@@ -128,19 +120,20 @@ impl Fleet<'_> {
         self.change_keys(first, &["rotate".into()], on_event)
     }
 
-    /// Runs `kubewright encryption WORDS`, and then `continue` wherever the last report asks for it.
+    /// Runs `kubewright encryption WORDS`, and then `continue` wherever the last report asks for it. Returns the name of the key.
     fn change_keys(
         &self,
         first: &Connection,
         words: &[String],
         on_event: &dyn Fn(&str, &Value),
-    ) -> Result<Value, FleetError> {
+    ) -> Result<Option<String>, FleetError> {
         let run = |node: &Connection, words: &[&str]| {
-            node.operate(&[&["encryption"], words].concat(), &[], |event| on_event(&node.name, event))
+            let words = [&["encryption"], words].concat();
+            node.operate_for_report::<KeyChangeReport>(&words, &[], |event| on_event(&node.name, event))
         };
         let mut report = run(first, &words.iter().map(String::as_str).chain(["--yes"]).collect::<Vec<_>>())?;
         for _ in 0..VISITS * self.file.present(Role::ControlPlane).count() {
-            let Some(next) = KeyChangeReport::next_node(&first.name, &report)? else { return Ok(report) };
+            let Some(next) = report.other_nodes.first() else { return Ok(report.key) };
             let help = "add it to the file, or run there: kubewright encryption continue";
             let unknown = || {
                 FleetError::unfit(
@@ -149,29 +142,12 @@ impl Fleet<'_> {
                     Some(help.into()),
                 )
             };
-            report = run(self.connections.get(&next).ok_or_else(unknown)?, &["continue"])?;
+            report = run(self.connections.get(next).ok_or_else(unknown)?, &["continue"])?;
         }
         Err(FleetError::unfit(
             &first.name,
             "the change of keys makes no progress",
             Some("see: kubewright encryption status".into()),
         ))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_report_that_is_not_understood_is_not_the_end_of_a_change_of_keys() {
-        let next = |report| KeyChangeReport::next_node("cp1", &report).ok();
-        assert_eq!(
-            next(json!({ "result": "phase-done", "otherNodes": ["cp2", "cp3"] })),
-            Some(Some("cp2".into()))
-        );
-        assert_eq!(next(json!({ "result": "done", "otherNodes": [] })), Some(None));
-        assert_eq!(next(json!({ "result": "already-done" })), Some(None));
-        assert_eq!(next(json!({ "otherNodes": [{ "name": "cp2" }] })), None);
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use jiff::Timestamp;
 use kubeadm::observed::node_object::created;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::aggregated::Backends;
@@ -19,7 +20,7 @@ const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
 const MOST_NAMED: usize = 10;
 
 /// Everything that still needs the replaced keys. Objects are named as `namespace/name`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dependents {
     /// Worker nodes that have not yet switched to the new CA.
     pub workers: Vec<String>,
@@ -38,11 +39,12 @@ pub struct Dependents {
 }
 
 /// A Pod that was created before the new keys were in use.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StalePod {
     pub name: String,
     pub node: String,
     /// The workload that recreates the Pod, if it can be restarted.
+    #[serde(skip)]
     pub(super) workload: Option<Workload>,
 }
 

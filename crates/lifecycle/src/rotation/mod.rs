@@ -30,6 +30,7 @@ mod progress;
 mod proof;
 mod published;
 mod record;
+pub mod requests;
 mod root;
 mod run;
 mod start;

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use kubeadm::Context;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::dependents::{Dependents, about_windows};
 use super::members::Members;
@@ -26,7 +26,7 @@ pub enum RotationOutcome {
 }
 
 /// What a rotation replaces.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Replacement {
     pub roots: Vec<Root>,
@@ -42,7 +42,7 @@ impl Replacement {
 }
 
 /// A rotation that is under way.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     pub began: Timestamp,
     pub replacement: Replacement,
@@ -58,7 +58,7 @@ pub struct Progress {
 }
 
 /// A control-plane node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeProgress {
     pub name: String,
     /// `None` if the node does not have the keys yet.
@@ -66,14 +66,14 @@ pub struct NodeProgress {
 }
 
 /// What has to be run next, and on which nodes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Next {
     pub step: Step,
     pub nodes: Vec<String>,
 }
 
 /// A command of a rotation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Step {
     /// `continue --certificate-key` on control-plane nodes.

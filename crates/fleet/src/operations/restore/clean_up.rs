@@ -7,7 +7,7 @@ use lifecycle::backup::Ownership;
 use lifecycle::etcd::requests::EndRestore;
 use lifecycle::reconcile::Task;
 
-use super::leftovers::tasks_in;
+use super::leftovers::StepReport;
 use super::{Remains, Restore};
 use crate::FleetError;
 use crate::connection::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
@@ -27,10 +27,10 @@ impl Restore<'_> {
         let recall = |host: &&str| -> Result<Vec<Task>, FleetError> {
             let (connection, tell) = (self.connection(host)?, |event: HostEvent<'_>| on_event(host, event));
             tell(HostEvent::Begun(Action::Reconcile));
-            let report =
-                connection.operate(&["etcd", "reconcile"], &[], |event| tell(HostEvent::Event(event)));
+            let report = connection
+                .operate_for_report(&["etcd", "reconcile"], &[], |event| tell(HostEvent::Event(event)));
             tell(report.as_ref().map_or_else(HostEvent::Failed, |_| HostEvent::Done(Action::Reconcile)));
-            tasks_in(host, &report?)
+            report.map(|StepReport { tasks, .. }| tasks)
         };
         Ok(all(in_parallel(&workers, PARALLEL_STEPS, recall))?.concat())
     }

@@ -4,9 +4,25 @@ use std::collections::BTreeMap;
 
 use lifecycle::reconcile::Task;
 use serde::Deserialize;
-use serde_json::Value;
 
-use crate::FleetError;
+/// What a step of a restore has done and left. Most fields come from the report of a command of `etcd`.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct StepReport {
+    /// What nodes must still do.
+    pub(super) tasks: Vec<Task>,
+    /// The directory with the replaced data.
+    pub(super) old_data: Option<String>,
+    /// The files that the control plane of an empty host needs, and the backup lacks.
+    pub(super) missing: Vec<String>,
+    /// Whether `init` on an empty host needs `--hardened`.
+    pub(super) hardened: bool,
+    /// The preflight check that `init` on an empty host must ignore.
+    pub(super) ignore: Option<String>,
+    /// The lost nodes that the step has removed from the cluster.
+    #[serde(skip)]
+    pub(super) removed_nodes: Vec<String>,
+}
 
 /// What the user must learn at the end of a restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,23 +36,14 @@ pub struct Leftovers {
 impl Leftovers {
     /// Adds the report of a command on `host`. A host also names tasks of other nodes; those of `handled` nodes are dropped, because
     /// the restore itself rejoins, recalls or removes these nodes.
-    pub(super) fn add(&mut self, host: &str, report: &Value, handled: &[&str]) -> Result<(), FleetError> {
-        self.former_data.extend(report["oldData"].as_str().map(|place| (host.to_owned(), place.to_owned())));
-        for task in tasks_in(host, report)? {
+    pub(super) fn add(&mut self, host: &str, report: &StepReport, handled: &[&str]) {
+        self.former_data.extend(report.old_data.clone().map(|place| (host.to_owned(), place)));
+        for task in &report.tasks {
             let is_handled = task.node != host && handled.contains(&task.node.as_str());
             // An unfinished restore is finished, or ends the run.
-            if !is_handled && !task.finishes_restore() && !self.tasks.contains(&task) {
-                self.tasks.push(task);
+            if !is_handled && !task.finishes_restore() && !self.tasks.contains(task) {
+                self.tasks.push(task.clone());
             }
         }
-        Ok(())
     }
-}
-
-/// The tasks in the report of a command on `host`.
-pub(super) fn tasks_in(host: &str, report: &Value) -> Result<Vec<Task>, FleetError> {
-    let tasks = Option::<Vec<Task>>::deserialize(&report["tasks"]).map(Option::unwrap_or_default);
-    tasks.map_err(|e| {
-        FleetError::unfit(host, &format!("its list of remaining tasks cannot be read: {e}"), None)
-    })
 }

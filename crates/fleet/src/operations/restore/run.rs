@@ -12,9 +12,9 @@ use lifecycle::etcd::requests::{
 use lifecycle::etcd::restore::uploaded;
 use lifecycle::etcd::restore_notes::{RestoreRecord, RestoredInit, Task};
 use lifecycle::reconcile::RECONCILE_COMMAND;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::leftovers::tasks_in;
+use super::leftovers::StepReport;
 use super::preparation::is_preparation;
 use super::{BackupWish, Choice, Course, Data, Leftovers, Remains, Restore, RestoreWish};
 use crate::FleetError;
@@ -99,9 +99,9 @@ impl Restore<'_> {
         let mut left = Leftovers { tasks: record.tasks.clone(), ..Leftovers::default() };
         let listed = self.nodes.file.hosts.iter().chain(&self.etcd.file.hosts).map(|host| &host.name);
         let handled: Vec<&str> = listed.chain(order.gone).map(String::as_str).collect();
-        let mut run = |order: RestoreOrder<'_>, step: &Step| -> Result<Value, FleetError> {
+        let mut run = |order: RestoreOrder<'_>, step: &Step| -> Result<StepReport, FleetError> {
             let report = self.step(order, step).or_else(|error| self.leave_as_task(order, step, error))?;
-            left.add(&step.host, &report, &handled)?;
+            left.add(&step.host, &report, &handled);
             Ok(report)
         };
         let changes = order.plan.steps.iter().filter(|step| !is_preparation(step.action));
@@ -133,7 +133,7 @@ impl Restore<'_> {
                         .and_then(|now| self.abort(RestoreOrder { remains: &now, ..order }));
                 }
             })?;
-            if tasks_in(&step.host, &report)?.iter().any(Task::finishes_restore) {
+            if report.tasks.iter().any(Task::finishes_restore) {
                 // The host still has the keys of the backup, so it needs no second upload.
                 run(RestoreOrder { source: None, ..order }, &Step::new(&step.host, Action::Reconcile))?;
             }
@@ -141,8 +141,8 @@ impl Restore<'_> {
         let founder =
             restoring.iter().find(|step| step.action == Action::Refound).map(|step| step.host.as_str());
         if let Some(host) = founder.or(order.course.control_plane.as_deref()) {
-            let removed = self.step(order, &Step::new(host, Action::ForgetLost))?;
-            left.tasks.retain(|task| removed.as_array().into_iter().flatten().all(|node| *node != task.node));
+            let removed = self.step(order, &Step::new(host, Action::ForgetLost))?.removed_nodes;
+            left.tasks.retain(|task| !removed.contains(&task.node));
         }
         // The founder of an interrupted run has the record too, if etcd is external.
         let holders = remains
@@ -161,7 +161,7 @@ impl Restore<'_> {
         order: RestoreOrder<'_>,
         step: &Step,
         error: FleetError,
-    ) -> Result<Value, FleetError> {
+    ) -> Result<StepReport, FleetError> {
         let FleetError::Command { reason, .. } = &error else { return Err(error) };
         let reason = format!("reconciling has failed: {reason}");
         if step.action != Action::Reconcile || order.course.first(order.remains) != Some(step.host.as_str()) {
@@ -172,7 +172,7 @@ impl Restore<'_> {
             return Err(error);
         }
         let task = Task { node: step.host.clone(), reason, command: RECONCILE_COMMAND.into() };
-        Ok(json!({ "tasks": [task] }))
+        Ok(StepReport { tasks: vec![task], ..StepReport::default() })
     }
 
     /// Lets the former cluster go on, if the hosts show that no data was replaced.
@@ -201,7 +201,7 @@ impl Restore<'_> {
         self.connection(host)?.query(&RecordRestore(record.clone()))
     }
 
-    pub(super) fn step(&self, order: RestoreOrder<'_>, step: &Step) -> Result<Value, FleetError> {
+    pub(super) fn step(&self, order: RestoreOrder<'_>, step: &Step) -> Result<StepReport, FleetError> {
         let (connection, tell) =
             (self.connection(&step.host)?, |event: HostEvent<'_>| (order.on_event)(&step.host, event));
         let host =
@@ -217,9 +217,14 @@ impl Restore<'_> {
         done
     }
 
-    fn perform(&self, order: RestoreOrder<'_>, action: Action, site: Site<'_>) -> Result<Value, FleetError> {
+    fn perform(
+        &self,
+        order: RestoreOrder<'_>,
+        action: Action,
+        site: Site<'_>,
+    ) -> Result<StepReport, FleetError> {
         let (fleet, node) = (self.nodes, site.connection);
-        let operate = |words: &[&str]| node.operate(words, &[], site.event);
+        let operate = |words: &[&str]| node.operate_for_report(words, &[], site.event);
         let done = match action {
             Action::Prepare | Action::InstallPackages | Action::InstallRuntime => {
                 fleet.install(site, action, order.supplies)
@@ -237,8 +242,8 @@ impl Restore<'_> {
             }
             Action::SetAside => {
                 self.save(&site.host.name, &RestoreRecord { is_past_return: true, ..order.record() })?;
-                let former = node.query(&SetMemberAside)?;
-                return Ok(json!({ "oldData": former }));
+                let old_data = node.query(&SetMemberAside)?.map(|path| path.display().to_string());
+                return Ok(StepReport { old_data, ..StepReport::default() });
             }
             Action::Reset => site.reset_for_restore().and_then(|()| fleet.stop_proxy(site)),
             Action::Halt => node.query(&HaltMember),
@@ -274,10 +279,13 @@ impl Restore<'_> {
                 let moved = order.course.moved_endpoint.as_ref();
                 moved.map_or(Ok(()), |moved| follow_endpoint(site, &moved.to))
             }
-            Action::ForgetLost => return self.forget_lost(order, site).map(Value::from),
+            Action::ForgetLost => {
+                let removed_nodes = self.forget_lost(order, site)?;
+                return Ok(StepReport { removed_nodes, ..StepReport::default() });
+            }
             action => fleet.set_feature(site, action),
         };
-        done.map(|()| Value::Null)
+        done.map(|()| StepReport::default())
     }
 
     /// Restores the backup on an empty host. Returns the report, and the options for `init`.
@@ -285,14 +293,14 @@ impl Restore<'_> {
         &self,
         order: RestoreOrder<'_>,
         site: Site<'_>,
-    ) -> Result<(Value, RestoredInit), FleetError> {
+    ) -> Result<(StepReport, RestoredInit), FleetError> {
         let (node, host, record) = (site.connection, site.host, order.record());
         if let Some((facts, _)) =
             order.remains.hosts.get(&host.name).filter(|(facts, _)| facts.unfinished.is_some())
         {
             let own = facts.restore.record.as_ref().filter(|own| own.began == record.began);
             if let Some(init) = own.and_then(|own| own.init.clone()) {
-                return Ok((Value::Null, init));
+                return Ok((StepReport::default(), init));
             }
             // An interrupted `init` must not go on with the data of another backup, or of none at all.
             site.reset_for_restore()?;
@@ -302,29 +310,24 @@ impl Restore<'_> {
         let address = host.internal_address.map(|address| format!("--apiserver-advertise-address={address}"));
         let report = with_copy(order, node, |copy, key| {
             let words = ["etcd", "restore", copy, "--key-file", key, "--yes", "--node-name", &host.name];
-            node.operate(&[&words, address.as_deref().as_slice()].concat(), &[], site.event)
+            node.operate_for_report(&[&words, address.as_deref().as_slice()].concat(), &[], site.event)
         })?;
-        let missing: Vec<&str> =
-            report["missing"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-        if !missing.is_empty() {
+        if !report.missing.is_empty() {
             let reason =
-                format!("the control plane needs files that the backup lacks: {}", missing.join(", "));
+                format!("the control plane needs files that the backup lacks: {}", report.missing.join(", "));
             return Err(FleetError::unfit(
                 &host.name,
                 &reason,
                 Some("put them on the control-plane hosts, and run the command again".into()),
             ));
         }
-        let init = RestoredInit {
-            is_hardened: report["hardened"] == true,
-            ignored_check: report["ignore"].as_str().map(String::from),
-        };
+        let init = RestoredInit { is_hardened: report.hardened, ignored_check: report.ignore.clone() };
         self.save(&host.name, &RestoreRecord { init: Some(init.clone()), ..record })?;
         Ok((report, init))
     }
 
     /// Builds the first control plane on an empty host, from the backup.
-    fn refound(&self, order: RestoreOrder<'_>, site: Site<'_>) -> Result<Value, FleetError> {
+    fn refound(&self, order: RestoreOrder<'_>, site: Site<'_>) -> Result<StepReport, FleetError> {
         let (fleet, host) = (self.nodes, site.host);
         let (report, init) = self.restore_on_empty_host(order, site)?;
         let mut first = fleet.complete(host.creating(), site)?;
@@ -382,8 +385,8 @@ fn follow_endpoint(site: Site<'_>, endpoint: &str) -> Result<(), FleetError> {
 fn with_copy(
     order: RestoreOrder<'_>,
     node: &Connection,
-    work: impl FnOnce(&str, &str) -> Result<Value, FleetError>,
-) -> Result<Value, FleetError> {
+    work: impl FnOnce(&str, &str) -> Result<StepReport, FleetError>,
+) -> Result<StepReport, FleetError> {
     // Members are halted while a verified backup is restored, so its digest is not computed once more.
     if !order.plans(&node.name, Action::VerifyBackup) {
         order.upload(node)?;

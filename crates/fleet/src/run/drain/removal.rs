@@ -3,13 +3,22 @@
 use lifecycle::agent::requests::ObserveFacts;
 use lifecycle::node::requests::{ObserveNodeService, StopLeftoverPods};
 use lifecycle::settings::features::requests::ForgetPasswords;
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::json;
 
 use crate::FleetError;
 use crate::connection::hosts::Fleet;
 use crate::connection::{Connection, Site};
 
 const ANYWAY: &str = "--allow-quorum-loss";
+
+/// The report of `reset`.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ResetReport {
+    /// The paths that stay, because Kubewright did not create them.
+    kept: Vec<String>,
+}
 
 impl Fleet<'_> {
     /// Resets the host and removes its node from the cluster. The Node goes last, because its Pods get successors then.
@@ -64,8 +73,8 @@ impl Site<'_> {
 
     /// Resets the host, and says what stays on it.
     fn reset(&self, flags: &[&str]) -> Result<(), FleetError> {
-        let report = self.connection.operate(&[&["reset", "--yes"], flags].concat(), &[], self.event)?;
-        let kept = Vec::from_iter(report["kept"].as_array().into_iter().flatten().filter_map(Value::as_str));
+        let words = [&["reset", "--yes"], flags].concat();
+        let ResetReport { kept } = self.connection.operate_for_report(&words, &[], self.event)?;
         if !kept.is_empty() {
             self.warn(&format!(
                 "these paths stay on the host, because Kubewright did not create them: {}",

@@ -23,12 +23,12 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         (arrival.fleet, FleetState { hosts: arrival.hosts, ..FleetState::default() }, holder(command, &path));
     let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
     member(&file, &seen.hosts).map_or(Ok(()), |host| fleet.reserve(&host.name, &holder)).map_err(failed)?;
-    let report = fleet
+    let key = fleet
         .rotate_key(&seen.hosts, &|host, event| show(command.output, "cluster rotate-key", host, event))
         .map_err(failed)?;
     command.report(
         "\nAll API servers encrypt with the new key, and no value in etcd needs another one.\n",
-        json!({ "result": "done", "key": report["key"] }),
+        json!({ "result": "done", "key": key }),
     );
     Ok(())
 }
