@@ -269,6 +269,11 @@ impl FleetError {
         Self::Manifests { faults: vec![Fault { place: Some(entry.into()), message, suggestion: None }] }
     }
 
+    /// Whether the run itself cannot continue, whatever the state of the nodes is.
+    pub(crate) fn says_nothing_of_nodes(&self) -> bool {
+        matches!(self, Self::ConnectionLost { .. } | Self::Busy { .. } | Self::Interrupted)
+    }
+
     /// The help of several errors, one on each line. Hosts that have the same help share a line.
     pub fn help_of_all<'a>(errors: impl IntoIterator<Item = &'a Self>) -> Option<String> {
         let mut all: Vec<(String, bool, Vec<&str>)> = Vec::new();

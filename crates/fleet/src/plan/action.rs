@@ -60,6 +60,15 @@ pub(crate) enum Gate {
     Exempt(&'static str),
 }
 
+impl Gate {
+    pub(crate) fn recovery(self) -> Option<Recovery> {
+        match self {
+            Node(recovery) | Cluster(recovery) | Later(recovery) => Some(recovery),
+            Exempt(_) => None,
+        }
+    }
+}
+
 /// What a run does if an action has made a node worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Recovery {
@@ -150,7 +159,7 @@ actions! {
         Together, [], KeepsPods, Exempt("it changes nothing");
     /// Uncordons a node that an interrupted run left cordoned. The drains of other nodes may need it.
     Uncordon: "uncordon", "uncordon the node, after an interrupted upgrade" =>
-        Together, [], KeepsPods, Exempt("the node has passed the gate before");
+        Together, [], KeepsPods, Exempt("the node has passed the gate, or else the gate uncordons it for its check");
     /// Drains the node, and upgrades its containerd.
     UpgradeRuntime: "upgrade-runtime", "upgrade containerd" =>
         WorkerFirst, [ContainerRuntime, Kubelet], Drains, Node(Cordon("to roll back, remove containerdVersion from the file, and run there: kubewright node runtime rollback"));
@@ -254,7 +263,7 @@ actions! {
     /// Sets the labels and taints from the file. It precedes the add-ons, which may need them.
     Mark: "mark", "set labels and taints" =>
         WorkerFirst, [], KeepsPods, Node(RollBack);
-    /// Finishes a removal that was interrupted after the reset had begun.
+    /// Finishes a removal that was interrupted after the reset had begun. Its kubelet has stopped, so no drain would end.
     FinishRemoval: "finish-removal", "clean the host, and finish leaving the cluster" =>
         OneByOne, [], KeepsPods, Exempt(LEAVES);
     /// Installs the timers that renew the node's certificates.

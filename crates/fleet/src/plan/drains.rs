@@ -95,8 +95,12 @@ impl Plan {
         if !self.steps.iter().any(|step| changes_add_ons.contains(&step.action)) {
             return;
         }
-        let removed: Vec<String> =
-            self.removals(Action::Remove).iter().map(|step| step.host.clone()).collect();
+        let removed: Vec<String> = self
+            .steps
+            .iter()
+            .filter(|step| step.place(&self.down) == Action::Remove)
+            .map(|step| step.host.clone())
+            .collect();
         let is_removed = |node: &String| removed.contains(node);
         for finding in &mut self.drains.forecast.findings {
             if finding.effect == DrainEffect::Blocks && finding.node.as_ref().is_some_and(is_removed) {

@@ -21,7 +21,7 @@ pub struct Initialization {
 }
 
 impl HostSpec {
-    fn has_external_provider(&self) -> bool {
+    pub(crate) fn has_external_provider(&self) -> bool {
         self.kubelet_extra_args.iter().any(|it| it.name == "cloud-provider" && it.value == "external")
     }
 }

@@ -118,6 +118,9 @@ pub struct Plan {
     /// What the steps of `cluster patch` do.
     #[serde(skip)]
     pub patch: Option<lifecycle::maintenance::patch::Order>,
+    /// Whose changes must pass the gate.
+    #[serde(skip)]
+    pub gate_scope: GateScope,
     /// Whether the cluster sends backups even if another instance has done so last.
     #[serde(skip)]
     pub takes_over: bool,
@@ -126,6 +129,18 @@ pub struct Plan {
     pub other_key: Option<Note>,
     /// The state of the hosts that the plan is based on.
     pub hosts: Vec<Basis>,
+}
+
+/// Whose changes must pass the gate in a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum GateScope {
+    /// Those of this run, and those that an earlier run has left unchecked.
+    #[default]
+    AllChanges,
+    /// Only those of this run.
+    OwnChanges,
+    /// Nobody's, because the command checks all nodes at its end.
+    Nothing,
 }
 
 /// Labels and taints of a node that the file does not name.
@@ -195,16 +210,21 @@ impl Plan {
         self.down.contains(node) || self.drains.forecast.begun.contains(node)
     }
 
-    /// The steps that have one [place](Step::place) in a run.
-    pub(crate) fn steps_at(&self, place: Action) -> Vec<&Step> {
-        self.steps.iter().filter(|step| step.place(&self.down) == place).collect()
-    }
-
-    /// The removals at one place, of nodes whose hosts respond. Those that are out of service come first.
-    pub(crate) fn removals(&self, place: Action) -> Vec<&Step> {
-        let mut removals = self.steps_at(place);
-        removals.sort_by_key(|step| (!self.down.contains(&step.host), !self.is_out_of_service(&step.host)));
-        removals
+    /// The steps in groups that have one [place](Step::place) in a run, in the order of execution.
+    pub(crate) fn steps_by_place(&self) -> BTreeMap<Action, Vec<&Step>> {
+        let mut places: BTreeMap<Action, Vec<&Step>> = BTreeMap::new();
+        for step in &self.steps {
+            places.entry(step.place(&self.down)).or_default().push(step);
+        }
+        // Nodes that are out of service leave first.
+        for place in [Action::FinishRemoval, Action::Remove] {
+            places.entry(place).and_modify(|removals| {
+                removals.sort_by_key(|step| {
+                    (!self.down.contains(&step.host), !self.is_out_of_service(&step.host))
+                });
+            });
+        }
+        places
     }
 
     /// Whether a host becomes a node.
@@ -347,6 +367,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         has_cloud_controller: seen.manifests.cloud_controller.is_some(),
         initialization: Initialization::of(file, seen, &steps),
         drains: DrainOutlook::default(),
+        gate_scope: GateScope::default(),
         takes_over: false,
         other_key: None,
         forgotten: seen.nodes.iter().filter(is_forgotten).cloned().collect(),

@@ -599,6 +599,10 @@ fn nodes_that_are_out_of_service_are_removed_first() {
     let steps = ["w1", "w2", "w3"].map(|host| Step::new(host, Action::Remove)).into();
     let mut plan = Plan { steps, down: ["w3".to_owned()].into(), ..Plan::default() };
     plan.drains.forecast.begun.insert("w2".into());
-    let hosts = |place| Vec::from_iter(plan.removals(place).iter().map(|step| step.host.as_str()));
+    let hosts = |place| {
+        Vec::from_iter(
+            plan.steps_by_place().remove(&place).unwrap_or_default().iter().map(|step| step.host.as_str()),
+        )
+    };
     assert_eq!([Action::FinishRemoval, Action::Remove].map(hosts), [vec!["w3"], vec!["w2", "w1"]]);
 }

@@ -55,14 +55,8 @@ impl Run<'_> {
                 fleet.join(site, member, self.facts(member)?)?;
                 self.welcome(site, member)
             }
-            (Action::Remove, Some(member)) => {
-                self.drain(site, member)?;
-                // The drain may have taken long enough to lose the locks.
-                self.confirm(site.connection)?;
-                fleet.remove(site, member)
-            }
-            // Do not drain: the kubelet has stopped, so the Pods would never be reported as terminated.
-            (Action::FinishRemoval, Some(member)) => fleet.remove(site, member),
+            (Action::Remove | Action::FinishRemoval, Some(member)) => fleet.remove(site, member),
+            (Action::Uncordon, _) if self.is_suspect(&step.host) => Ok(()),
             (Action::Uncordon, Some(member)) => member.query(&UncordonNode { node: site.host.name.clone() }),
             (Action::Forget, Some(member)) => member.ask(&["node", "remove", &site.host.name], &[]).map(drop),
             (Action::Reset, _) => fleet.reset(site),

@@ -18,7 +18,8 @@ impl<'a> Run<'a> {
     /// The first step that changes how nodes work.
     fn first_change(&self) -> Option<&'a Step> {
         let changes = |step: &&Step| {
-            (step.action <= Action::Join && !matches!(step.action, Action::Uncordon | Action::Forget))
+            (step.action <= Action::Join
+                && !matches!(step.action, Action::StopLocalBackups | Action::Uncordon | Action::Forget))
                 || step.action == Action::SizeAddons
                 || step.changes.iter().any(Difference::concerns_kubelet)
         };

@@ -3,22 +3,21 @@
 use host::parallel::in_parallel;
 
 use super::{PARALLEL_STEPS, Run};
-use crate::plan::{Action, Step};
+use crate::plan::Step;
 
-impl Run<'_> {
+impl<'a> Run<'a> {
     /// Switches all nodes to the endpoint of the file, provided that each of them can reach the cluster there.
-    pub(super) fn switch_endpoint(&self) {
-        let steps = self.steps(Action::SwitchEndpoint);
+    pub(super) fn switch_endpoint(&self, steps: &[&'a Step]) {
         let (Some(first), Some(member)) = (steps.first(), self.member()) else { return };
         if self.outcome().is_cut_short {
             return;
         }
-        let (control_planes, workers) = self.by_role(Action::SwitchEndpoint);
+        let (control_planes, workers) = self.by_role(steps);
         let prove = |step: &&Step| {
             let connection = self.fleet.connections.get(&step.host)?;
             self.fleet.prove_endpoint(connection).err().map(|error| self.fail(step, error))
         };
-        if in_parallel(&steps, PARALLEL_STEPS, prove).iter().any(Option::is_some) {
+        if in_parallel(steps, PARALLEL_STEPS, prove).iter().any(Option::is_some) {
             return;
         }
         if let Err(error) = self.fleet.announce_endpoint(member) {
@@ -38,13 +37,9 @@ impl Run<'_> {
         self.all(&workers, PARALLEL_STEPS);
     }
 
-    pub(super) fn start_proxies(&self) {
-        self.each(Action::StartProxy, PARALLEL_STEPS);
-        // The proxies may be from an earlier run that this check has stopped.
-        let steps = [Action::StartProxy, Action::Init, Action::JoinControlPlane, Action::SwitchEndpoint]
-            .map(|it| self.steps(it))
-            .concat();
-        let goes_on = !self.outcome().is_cut_short;
+    /// Stops the run if several hosts hold the virtual address. The proxies may be from an earlier run that this check has stopped.
+    pub(super) fn require_one_holder(&self, steps: &[&Step]) {
+        let goes_on = !self.is_cut_short() && self.has_one_holder.set(()).is_ok();
         if let Some(first) = steps.first().filter(|_| goes_on)
             && let Err(error) = self.fleet.require_one_holder()
         {

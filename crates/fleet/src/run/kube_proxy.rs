@@ -7,7 +7,7 @@ use crate::plan::{Action, Step};
 impl Run<'_> {
     /// Waits until all running nodes have the new kube-proxy, if this run upgrades nodes and leaves a worker out.
     pub(super) fn finish_kube_proxy(&self) {
-        let is_needed = !self.order.plan.left_out.is_empty() && !self.steps(Action::UpgradeNode).is_empty();
+        let is_needed = !self.order.plan.left_out.is_empty();
         let Some(connection) = self.member().filter(|_| is_needed && !self.outcome().is_cut_short) else {
             return;
         };

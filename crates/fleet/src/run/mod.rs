@@ -1,9 +1,8 @@
-//! Executes a plan. Decides the order of the steps, how many hosts run at once, and which failures stop the run.
+//! The run: executes the steps of a plan in the order of the table of actions, each through the gate, and decides which failures stop it.
 
 mod actions;
 pub mod backups;
 mod baselines;
-pub mod batches;
 pub mod bundles;
 pub(crate) mod changes;
 pub mod conclusion;
@@ -12,37 +11,36 @@ mod drain;
 mod drained;
 mod endpoint;
 mod features;
-mod function;
 pub mod function_check;
+mod gate;
 mod joins;
 mod kube_proxy;
 mod kube_proxy_trial;
 mod locks;
 mod maintenance;
 mod manifests;
+mod pace;
 mod ports;
+mod recovery;
 mod rollback;
-mod rolling;
 pub mod supply;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Instant;
 
-use host::parallel::in_parallel;
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::agent::requests::ObserveFacts;
 use serde_json::Value;
 
+use self::gate::GateState;
+pub use self::joins::Batches;
 pub use self::locks::Hold;
+use self::supply::Supplies;
 use crate::FleetError;
 use crate::connection::hosts::Fleet;
-use crate::connection::{Connection, Site};
+use crate::connection::{Connection, Site, interrupt};
 use crate::file::{HostSpec, Role};
-use crate::plan::{Action, Plan, Step};
-use crate::run::batches::Batches;
-use crate::run::function_check::FormerFunction;
-use crate::run::supply::Supplies;
+use crate::plan::{Action, Gate, Plan, Recovery, Step};
 
 /// The number of hosts that are changed at once. It is low because all images come from one place.
 pub(crate) const PARALLEL_STEPS: usize = 10;
@@ -56,7 +54,9 @@ pub enum HostEvent<'a> {
     Event(&'a Value),
     /// The step is done.
     Done(Action),
-    /// A sentence on the batch that begins with this host.
+    /// Work begins that is no step, such as a check or a rollback. [`Self::Batch`] has its outcome.
+    Activity(&'a str),
+    /// A sentence on the batch that begins with this host, or the outcome of its activity.
     Batch(&'a str),
     /// The node cannot be drained yet. It is retried after the other nodes.
     PassedOver(&'a FleetError),
@@ -71,7 +71,7 @@ pub struct Order<'a> {
     pub plan: &'a Plan,
     /// The bundles that hosts need.
     pub supplies: &'a Supplies,
-    /// The batches in which worker nodes join. With `None`, no join waits for other nodes to become Ready.
+    /// The batches in which worker nodes join. With `None`, no join waits for other nodes.
     pub batches: Option<Batches>,
     /// The description of this run that other runs see when they try to take its locks.
     pub holder: &'a str,
@@ -102,96 +102,104 @@ struct Run<'a> {
     order: Order<'a>,
     hosts: BTreeMap<&'a str, &'a HostSpec>,
     outcome: Mutex<RunSummary>,
+    /// The failures from which the run has yet to recover. They then move into the outcome.
+    failures: Mutex<Vec<(Step, FleetError)>>,
+    /// The steps whose node could not be drained at the first attempt, by action and host.
+    passed_over: Mutex<BTreeSet<(Action, &'a str)>>,
+    gate: Mutex<GateState>,
     /// The facts of the member, fetched on first use.
     facts: OnceLock<HostFacts>,
+    /// Set once the run has checked that one host holds the virtual address.
+    has_one_holder: OnceLock<()>,
     /// The control-plane node that has taken over from a member that reboots.
     stand_in: Mutex<Option<String>>,
-    /// What worked on the nodes before the run.
-    former_function: FormerFunction,
-    /// When a drained control-plane node last returned to service.
-    control_plane_changed: Mutex<Option<Instant>>,
 }
 
 impl Fleet<'_> {
     /// Executes the steps of the plan.
     pub fn apply(&self, order: Order<'_>) -> RunSummary {
-        let hosts = self.file.hosts_by_name();
         let run = Run {
             fleet: self,
             order,
-            hosts,
+            hosts: self.file.hosts_by_name(),
             outcome: Mutex::default(),
+            failures: Mutex::default(),
+            passed_over: Mutex::default(),
+            gate: Mutex::default(),
             facts: OnceLock::new(),
+            has_one_holder: OnceLock::new(),
             stand_in: Mutex::default(),
-            former_function: function::observe_before(self, order),
-            control_plane_changed: Mutex::default(),
         };
-        run.check_earlier_changes();
+        if let Err(error) = run.observe_verdicts() {
+            run.stop(order.plan.member.as_deref().unwrap_or_default(), error);
+        }
         run.begin();
-        // This precedes the steps that would take a backup, or schedule them.
-        run.each(Action::StopLocalBackups, PARALLEL_STEPS);
-        run.cautiously(Action::SetHttpProxy);
-        run.each(Action::Prepare, PARALLEL_STEPS);
-        run.each(Action::InstallPackages, PARALLEL_STEPS);
-        run.each(Action::InstallRuntime, PARALLEL_STEPS);
-        run.each(Action::LoadImages, PARALLEL_STEPS);
-        run.each(Action::DownloadUpgrade, PARALLEL_STEPS);
-        run.each(Action::CheckRuntime, PARALLEL_STEPS);
-        run.each(Action::Uncordon, PARALLEL_STEPS);
-        run.drained(Action::UpgradeRuntime);
-        run.each(Action::UpgradeCluster, 1);
-        run.drained(Action::UpgradeNode);
-        run.finish_kube_proxy();
-        run.each(Action::AddImages, PARALLEL_STEPS);
-        run.drained(Action::ReplacePrograms);
-        run.cautiously(Action::SetRegistries);
-        run.each(Action::PlaceFiles, PARALLEL_STEPS);
-        run.each(Action::Harden, PARALLEL_STEPS);
-        run.each(Action::ConfigureCluster, 1);
-        run.cautiously(Action::ConfigureNode);
-        run.cautiously(Action::Patch);
-        run.cautiously(Action::SetArguments);
-        run.start_proxies();
-        run.switch_endpoint();
-        run.each(Action::Init, 1);
-        run.each(Action::Encrypt, 1);
-        run.each(Action::Forget, 1);
-        // Each node becomes an etcd member before the next one starts to join.
-        run.each(Action::JoinControlPlane, 1);
-        run.join_workers();
-        run.each(Action::ApplyNetwork, 1);
-        // An add-on may need a label or a taint to change, and may never become ready.
-        run.each(Action::Mark, PARALLEL_STEPS);
-        run.all(&run.order.plan.removals(Action::FinishRemoval), 1);
-        run.each(Action::RenewCertificates, PARALLEL_STEPS);
-        run.each(Action::LeaveCertificates, PARALLEL_STEPS);
-        run.each(Action::StartLocalBackups, 1);
-        run.each(Action::ScheduleBackups, 1);
-        run.each(Action::StartUnits, PARALLEL_STEPS);
-        run.all(&run.order.plan.steps_at(Action::ApplyManifests), 1);
-        run.each(Action::SizeAddons, 1);
-        run.all(&run.order.plan.removals(Action::Remove), 1);
-        // Reset control-plane nodes one at a time, so that their members leave etcd cleanly for as long as possible.
-        let (control_planes, workers) = run.by_role(Action::Reset);
-        run.all(&workers, PARALLEL_STEPS);
-        run.all(&control_planes, 1);
-        run.drained(Action::Maintain);
+        for (place, steps) in order.plan.steps_by_place() {
+            run.run_steps(place, &steps);
+        }
+        run.require_awaited();
+        run.require_suspects(&[]);
         run.record_baselines();
-        run.check_new_endpoint();
+        run.recover();
         run.outcome.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl<'a> Run<'a> {
-    fn steps(&self, action: Action) -> Vec<&'a Step> {
-        self.order.plan.steps.iter().filter(|step| step.action == action).collect()
+    /// Runs the steps that have the place of one action.
+    fn run_steps(&self, action: Action, steps: &[&'a Step]) {
+        self.guard(action, steps);
+        if matches!(action, Action::SwitchEndpoint | Action::Init | Action::JoinControlPlane) {
+            self.require_one_holder(steps);
+        }
+        match action {
+            Action::SwitchEndpoint => self.switch_endpoint(steps),
+            Action::Join => self.join_workers(steps),
+            _ => self.at_pace(action, steps),
+        }
+        match action {
+            Action::UpgradeNode => self.finish_kube_proxy(),
+            Action::StartProxy => self.require_one_holder(steps),
+            _ => self.require_cluster(steps),
+        }
+        self.recover();
     }
 
-    /// The steps of control-plane nodes, and those of worker nodes.
-    fn by_role(&self, action: Action) -> (Vec<&'a Step>, Vec<&'a Step>) {
-        let is_control_plane =
-            |step: &&Step| self.host(step).is_some_and(|host| host.role == Role::ControlPlane);
-        self.steps(action).into_iter().partition(is_control_plane)
+    /// Runs a step, unless the run has stopped or an earlier step has failed on this host.
+    fn step(&self, step: &Step) -> Result<(), FleetError> {
+        if self.is_cut_short() || self.count_failures(|host, _| host == step.host) > 0 {
+            return Ok(());
+        }
+        interrupt::check()?;
+        self.on_site(step, |site| {
+            self.confirm(site.connection)?;
+            (self.order.on_event)(&step.host, HostEvent::Begun(step.action));
+            if let Some(member) = self.member().filter(|_| step.action.drains()) {
+                self.drain(site, member)?;
+                // The drain may have taken long enough to lose the locks.
+                self.confirm(site.connection)?;
+            }
+            let work = if step.action.drains_for_a_while() { Self::upgrade } else { Self::perform };
+            self.through_gate(step, site, || work(self, step, site))?;
+            (self.order.on_event)(&step.host, HostEvent::Done(step.action));
+            self.outcome().done.push(step.clone());
+            Ok(())
+        })
+    }
+
+    fn on_site(
+        &self,
+        step: &Step,
+        work: impl FnOnce(Site<'_>) -> Result<(), FleetError>,
+    ) -> Result<(), FleetError> {
+        // A machine that is gone has no connection, so its step runs on a member of the cluster.
+        let connection = self.fleet.connections.get(&step.host).or_else(|| self.member());
+        let Some((host, connection)) = self.host(step).zip(connection) else { return Ok(()) };
+        work(Site {
+            connection,
+            host,
+            event: &|event| (self.order.on_event)(&step.host, HostEvent::Event(event)),
+        })
     }
 
     fn host(&self, step: &Step) -> Option<&'a HostSpec> {
@@ -199,15 +207,15 @@ impl<'a> Run<'a> {
     }
 
     fn outcome(&self) -> MutexGuard<'_, RunSummary> {
-        self.outcome.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.outcome)
     }
 
     /// A control-plane node of the cluster, which may have been created in this run.
     fn member(&self) -> Option<&'a Connection> {
-        let founder = self.outcome().done.iter().find(|step| step.action == Action::Init).cloned();
-        let stand_in = self.stand_in.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let name = stand_in.or(founder.map(|step| step.host)).or_else(|| self.order.plan.member.clone())?;
-        self.fleet.connections.get(&name)
+        let known = lock(&self.stand_in).clone().or_else(|| self.order.plan.member.clone());
+        let founder =
+            || Some(self.outcome().done.iter().find(|step| step.action == Action::Init)?.host.clone());
+        self.fleet.connections.get(&known.or_else(founder)?)
     }
 
     fn facts(&self, member: &Connection) -> Result<&HostFacts, FleetError> {
@@ -220,69 +228,49 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn each(&self, action: Action, at_once: usize) {
-        self.all(&self.steps(action), at_once);
-    }
-
-    fn all(&self, steps: &[&Step], at_once: usize) {
-        in_parallel(steps, at_once, |step| {
-            self.step(step, &|site| self.perform(step, site)).unwrap_or_else(|e| self.fail(step, e));
-        });
-    }
-
-    /// Changes control-plane nodes one after the other, then one worker node, then all others: settings that a kubelet
-    /// refuses must not reach all of them.
-    fn cautiously(&self, action: Action) {
-        let (control_planes, workers) = self.by_role(action);
-        self.all(&control_planes, 1);
-        let (first, others) = workers.split_at(workers.len().min(1));
-        self.all(first, 1);
-        self.all(others, PARALLEL_STEPS);
-    }
-
-    /// Runs a step, unless the run has stopped or an earlier step has failed on this host.
-    fn step(&self, step: &Step, work: &dyn Fn(Site<'_>) -> Result<(), FleetError>) -> Result<(), FleetError> {
-        // A machine that is gone has no connection, so its step runs on a member of the cluster.
-        let connection = self.fleet.connections.get(&step.host).or_else(|| self.member());
-        let (Some(host), Some(connection)) = (self.host(step), connection) else { return Ok(()) };
-        {
-            let outcome = self.outcome();
-            if outcome.is_cut_short || outcome.failed.iter().any(|(name, _)| *name == step.host) {
-                return Ok(());
-            }
-        }
-        crate::connection::interrupt::check()?;
-        self.confirm(connection)?;
-        (self.order.on_event)(&step.host, HostEvent::Begun(step.action));
-        work(Site {
-            connection,
-            host,
-            event: &|event| (self.order.on_event)(&step.host, HostEvent::Event(event)),
-        })?;
-        (self.order.on_event)(&step.host, HostEvent::Done(step.action));
-        self.outcome().done.push(step.clone());
-        Ok(())
-    }
-
     /// Checks that no other run has taken over, which can happen if this one was suspended or disconnected for long.
     fn confirm(&self, connection: &Connection) -> Result<(), FleetError> {
         connection.confirm_with(self.member())
     }
 
-    /// Records a failure. The run stops if a control-plane node or a trial has failed, if a node has stopped working, if another run has
-    /// taken over, if `drain.waitFor` has timed out, or if `options.failures` is reached. Failed drains do not count towards that limit.
+    fn is_cut_short(&self) -> bool {
+        self.outcome().is_cut_short
+    }
+
+    fn count_failures(&self, is_meant: impl Fn(&str, &FleetError) -> bool) -> usize {
+        let recent = lock(&self.failures).iter().filter(|(step, error)| is_meant(&step.host, error)).count();
+        recent + self.outcome().failed.iter().filter(|(host, error)| is_meant(host, error)).count()
+    }
+
+    /// Records the failure of a step. Workers may fail until `options.failures` is reached, and failed drains do not count. That
+    /// does not hold for a failure that other nodes would share.
     fn fail(&self, step: &Step, error: FleetError) {
         (self.order.on_event)(&step.host, HostEvent::Failed(&error));
         let is_worker = self.host(step).is_some_and(|host| host.role == Role::Worker);
-        let mut outcome = self.outcome();
-        let concerns_all = matches!(error, FleetError::NotWorking { .. } | FleetError::WaitTimedOut { .. });
-        outcome.failed.push((step.host.clone(), error));
-        let is_failure = |(_, error): &&(String, FleetError)| !matches!(error, FleetError::Undrained { .. });
-        let failures = outcome.failed.iter().filter(is_failure).count();
-        outcome.is_cut_short |= outcome.is_replaced()
-            || !is_worker
-            || concerns_all
-            || step.action.is_trial()
-            || failures >= self.fleet.file.options.failures.map_or(1, usize::from);
+        let concerns_all = match error {
+            FleetError::NotWorking { .. } => !step.action.creates_node(),
+            FleetError::WaitTimedOut { .. } | FleetError::Busy { .. } | FleetError::Interrupted => true,
+            _ => {
+                step.action.is_trial()
+                    || self.gate_of(step).and_then(Gate::recovery) == Some(Recovery::RollBack)
+            }
+        };
+        lock(&self.failures).push((step.clone(), error));
+        let failures = self.count_failures(|_, error| !matches!(error, FleetError::Undrained { .. }));
+        let limit = self.fleet.file.options.failures.map_or(1, usize::from);
+        self.outcome().is_cut_short |= !is_worker || concerns_all || failures >= limit;
     }
+
+    /// Ends the run for a failure that belongs to no step.
+    fn stop(&self, host: &str, error: FleetError) {
+        (self.order.on_event)(host, HostEvent::Failed(&error));
+        let mut outcome = self.outcome();
+        outcome.failed.push((host.into(), error));
+        outcome.is_cut_short = true;
+    }
+}
+
+/// A thread that has panicked ends the program anyway.
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -34,7 +34,7 @@ use fleet::FleetError;
 use fleet::connection::hosts::{Arrival, Fleet};
 use fleet::connection::programs::Programs;
 use fleet::file::{ClusterFile, MANIFESTS_SIZE_LIMIT, document};
-use fleet::run::batches::Batches;
+use fleet::run::Batches;
 use host::Code;
 use host::local::allow_many_open_files;
 use kubeadm::context::event::Warning;

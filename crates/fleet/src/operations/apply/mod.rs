@@ -12,7 +12,6 @@ mod operator;
 mod scope;
 mod stages;
 mod trial;
-mod unchecked;
 
 use std::path::Path;
 
@@ -31,10 +30,10 @@ use crate::observed::FleetState;
 use crate::observed::off_workers::LeftOut;
 use crate::operations::identity::FileIdentity;
 use crate::plan::{Action, Plan, Step, plan};
-use crate::run::Order;
-use crate::run::batches::Batches;
+use crate::run::Batches;
 use crate::run::bundles::{download_missing, verify_named};
 use crate::run::supply::Supplies;
+use crate::run::{Order, RunSummary};
 
 /// An earlier move may have to end before those of the file begin.
 const MOVES_IN_A_STAGE: usize = 2;
@@ -112,65 +111,77 @@ impl<O: Operator> Convergence<'_, O> {
         Ok(Arrival { off: earlier.off.clone(), ..self.operator.connect(stage, &skipped)? })
     }
 
-    /// Returns the report, and the state before the steps.
+    /// The phases of one stage. Returns its report, and the state before the steps.
     fn apply_stage(
         &self,
         arrival: Arrival<'_>,
         agreement: &Agreement<'_>,
     ) -> Result<(O::Report, FleetState), O::Error> {
-        let (fleet, seen, found) = self.compare(arrival)?;
-        agreement.scope.require_covered(self.path, &found)?;
-        let mut shown = agreement.adapt(fleet.file, found);
-        fleet.foresee_drains(self.context.host, &mut shown)?;
-        shown.require_way_back(fleet.file)?;
-        let story = self.operator.show(fleet.file, &shown, agreement.scope.traits().purpose);
-        shown.drains.require_unblocked(&fleet.file.drain)?;
-        let holder = self.operator.holder();
+        let (fleet, seen, shown) = self.make_plan(arrival, agreement)?;
+        let story = self.show_plan(&fleet, &shown, agreement.scope)?;
         if shown.steps.is_empty() {
-            self.catch_up(&fleet, &seen, &shown, agreement.scope, &holder)?;
-            if shown.initialization.is_some() {
-                let _hold = fleet.hold(&seen, &holder)?;
-                self.await_initialization(&fleet, &shown, &story)?;
-            }
+            self.catch_up(&fleet, &seen, &shown, agreement.scope, &story)?;
             return Ok((self.operator.end(story, &shown, &[]), seen));
         }
         let supplies = self.prepare(&fleet, &seen, &shown, &agreement.consent)?;
-
-        let _hold = fleet.hold(&seen, &holder)?;
-        // Others may have changed the hosts since the user agreed.
-        let seen = fleet.look(&seen, |host, command| self.report_wait(host, command))?;
-        let current =
-            Plan { drains: shown.drains.clone(), ..agreement.adapt(fleet.file, plan(fleet.file, &seen)?) };
-        require_unchanged(&current, agreement.consent.saved_plan().unwrap_or(&shown))?;
-
+        let _locks = fleet.hold(&seen, &self.operator.holder())?;
+        let (seen, plan) = self.confirm_plan(&fleet, &seen, &shown, agreement)?;
         self.renew_units(&fleet, &seen);
-        if founder(&current.steps).is_some() && fleet.file.ca_cert_hash.is_some() {
-            self.with_identity(|identity| identity.forget())?;
-        }
-        let (plan, batches) = (&current, self.batches);
-        let summary = self.operator.follow(&story, |on_event| {
-            fleet.apply(Order { plan, supplies: &supplies, batches, holder: &holder, on_event })
-        });
+        self.forget_former_cluster(&fleet, &plan)?;
+        let summary = self.run_steps(&fleet, &plan, &supplies, &story);
         // A cluster that was created is this file's, even if a later step has failed.
-        self.identify(&fleet, founder(&summary.done).or(current.member.as_deref()), agreement.scope);
-        let done = summary.conclude(fleet.file, &current)?;
-        fleet.remember(&seen, &current)?;
-        end_restore(&fleet, &seen, &current, agreement.scope)?;
-        self.await_initialization(&fleet, &current, &story)?;
-        self.check_unchecked(&fleet, &current, &self.observe_unchecked(&fleet, &current, agreement.scope))?;
-        Ok((self.operator.end(story, &current, &done), seen))
+        self.identify(&fleet, founder(&summary.done).or(plan.member.as_deref()), agreement.scope);
+        let done = summary.conclude(fleet.file, &plan)?;
+        fleet.remember(&seen, &plan)?;
+        end_restore(&fleet, &seen, &plan, agreement.scope)?;
+        Ok((self.operator.end(story, &plan, &done), seen))
     }
 
-    /// Fails unless the nodes that need the file's cloud controller manager come to work. The hosts must be locked.
-    fn await_initialization(
+    /// Compares the hosts with the file, and asks what the drains would meet.
+    fn make_plan<'f>(
+        &self,
+        arrival: Arrival<'f>,
+        agreement: &Agreement<'_>,
+    ) -> Result<(Fleet<'f>, FleetState, Plan), FleetError> {
+        let (fleet, seen, found) = self.compare(arrival)?;
+        agreement.scope.require_covered(self.path, &found)?;
+        let mut plan = agreement.adapt(fleet.file, found);
+        fleet.foresee_drains(self.context.host, &mut plan)?;
+        plan.require_way_back(fleet.file)?;
+        Ok((fleet, seen, plan))
+    }
+
+    /// A plan that is certain to be blocked is shown before it is refused.
+    fn show_plan(&self, fleet: &Fleet<'_>, plan: &Plan, scope: &Scope) -> Result<O::Story, FleetError> {
+        let story = self.operator.show(fleet.file, plan, scope.traits().purpose);
+        plan.drains.require_unblocked(&fleet.file.drain)?;
+        Ok(story)
+    }
+
+    /// Plans again under the locks, because others may have changed the hosts since the user agreed.
+    fn confirm_plan(
         &self,
         fleet: &Fleet<'_>,
-        plan: &Plan,
-        story: &O::Story,
-    ) -> Result<(), FleetError> {
-        let member = founder(&plan.steps).or(plan.member.as_deref());
-        let Some((initialization, member)) = plan.initialization.as_ref().zip(member) else { return Ok(()) };
-        self.operator.follow(story, |on_event| fleet.require_initialized(member, initialization, on_event))
+        earlier: &FleetState,
+        shown: &Plan,
+        agreement: &Agreement<'_>,
+    ) -> Result<(FleetState, Plan), FleetError> {
+        let seen = fleet.look(earlier, |host, command| self.report_wait(host, command))?;
+        let current =
+            Plan { drains: shown.drains.clone(), ..agreement.adapt(fleet.file, plan(fleet.file, &seen)?) };
+        require_unchanged(&current, agreement.consent.saved_plan().unwrap_or(shown))?;
+        Ok((seen, current))
+    }
+
+    fn forget_former_cluster(&self, fleet: &Fleet<'_>, plan: &Plan) -> Result<(), FleetError> {
+        let is_replaced = founder(&plan.steps).is_some() && fleet.file.ca_cert_hash.is_some();
+        if is_replaced { self.with_identity(|identity| identity.forget()) } else { Ok(()) }
+    }
+
+    fn run_steps(&self, fleet: &Fleet<'_>, plan: &Plan, supplies: &Supplies, story: &O::Story) -> RunSummary {
+        let (batches, holder) = (self.batches, &self.operator.holder());
+        self.operator
+            .follow(story, |on_event| fleet.apply(Order { plan, supplies, batches, holder, on_event }))
     }
 
     /// Does all that can refuse a plan without a lock, so that nothing of it stops the run halfway. Downloads follow the prompt.
@@ -188,20 +199,20 @@ impl<O: Operator> Convergence<'_, O> {
         download_missing(host, fleet.file, seen, plan, named, |wanted| self.operator.download(wanted))
     }
 
-    /// Ends a run that has no steps. An earlier one may have been interrupted after its last step, before it recorded the result.
+    /// Ends a run that has no steps. An earlier one may have ended after its last step, before it had checked and recorded the result.
     fn catch_up(
         &self,
         fleet: &Fleet<'_>,
         seen: &FleetState,
         plan: &Plan,
         scope: &Scope,
-        holder: &str,
-    ) -> Result<(), FleetError> {
+        story: &O::Story,
+    ) -> Result<(), O::Error> {
         let is_unsettled = seen.hosts.values().any(|(facts, _)| facts.is_unsettled);
         let has_news = plan.has_news(seen);
-        let before = self.observe_unchecked(fleet, plan, scope);
-        let _hold = (is_unsettled || has_news || !before.unchecked().is_empty())
-            .then(|| fleet.hold(seen, holder))
+        let needs_gate = plan.initialization.is_some() || !fleet.suspects(plan)?.is_empty();
+        let _locks = (is_unsettled || has_news || needs_gate)
+            .then(|| fleet.hold(seen, &self.operator.holder()))
             .transpose()?;
         if is_unsettled {
             fleet.record_baselines(&plan.edits)?;
@@ -212,7 +223,10 @@ impl<O: Operator> Convergence<'_, O> {
         self.renew_units(fleet, seen);
         self.identify(fleet, plan.member.as_deref(), scope);
         end_restore(fleet, seen, plan, scope)?;
-        self.check_unchecked(fleet, plan, &before)
+        if needs_gate {
+            self.run_steps(fleet, plan, &Supplies::default(), story).conclude(fleet.file, plan)?;
+        }
+        Ok(())
     }
 
     fn ask(&self, consent: &Consent, confirmation: Confirmation) -> Result<(), O::Error> {

@@ -24,7 +24,7 @@ impl<O: Operator> Convergence<'_, O> {
         let _hold = fleet.hold(&moves.seen, &self.operator.holder())?;
         let member = member(fleet.file, &moves.seen.hosts).map_or("", |host| &host.name);
         self.operator.follow(&story, |on_event| {
-            let before = fleet.observe_function(member, &fleet.present_nodes(), on_event);
+            let before = fleet.observe_function(member, &fleet.present_nodes(), on_event)?;
             // What fails on a host that has lost its address, or is half moved, is no older fault.
             let has_begun =
                 |(facts, _): &Dated| facts.moving.is_some() || facts.addresses.lost().next().is_some();

@@ -9,7 +9,7 @@ use kubeadm::situation::{Condition, Remark};
 use super::Purpose;
 use crate::FleetError;
 use crate::file::ClusterFile;
-use crate::plan::{Action, Plan, Step};
+use crate::plan::{Action, GateScope, Plan, Step};
 
 /// The steps that turn a host into a node.
 const ARRIVAL: [Action; 8] = [
@@ -141,13 +141,14 @@ impl Agreement<'_> {
             Scope::TakeOver => plan.take_over(file),
             // The running restore is not an unfinished operation to advise on.
             Scope::Restore => {
+                plan.gate_scope = GateScope::Nothing;
                 let is_other = |remark: &Remark| remark.help != Condition::ClusterRestore.advice();
                 plan.situations.values_mut().for_each(|summary| summary.unfinished.retain(is_other));
             }
             // Neither a node nor an add-on that is not ready may keep machines from being deleted.
             Scope::Leaving(hosts) => {
                 plan.drains.deleted_machines = hosts.iter().cloned().collect();
-                plan.initialization = None;
+                (plan.initialization, plan.gate_scope) = (None, GateScope::OwnChanges);
                 plan.steps.retain(|step| !only_waits(step));
             }
             Scope::File | Scope::Arriving => {}

@@ -6,13 +6,10 @@ use crate::connection::{Connection, Site};
 use crate::file::ManifestEntry;
 use crate::observed::manifests::CloudController;
 use crate::plan::{Action, Initialization, Plan, Step};
-use crate::run::HostEvent;
-use crate::run::function_check::FormerFunction;
 use host::{Diagnostic, ShellWord};
 use lifecycle::addons::manifests::Obstacle;
 use lifecycle::addons::manifests::requests::CheckReadiness;
 use lifecycle::settings::requests::ListNodes;
-use serde_json::Value;
 
 impl Initialization {
     /// The nodes that still wait, in words.
@@ -66,27 +63,8 @@ impl Fleet<'_> {
         self.wait_until_initialized(site, initialization)
     }
 
-    /// Fails unless the nodes become initialized, and Pods, Services and DNS work on them. `member` is a control-plane node.
-    pub(crate) fn require_initialized(
-        &self,
-        member: &str,
-        initialization: &Initialization,
-        on_event: &(dyn Fn(&str, HostEvent<'_>) + Sync),
-    ) -> Result<(), FleetError> {
-        let host = self.file.hosts.iter().find(|host| host.name == member);
-        let (host, connection) = host
-            .zip(self.connections.get(member))
-            .ok_or_else(|| FleetError::unfit(member, "it is not connected", None))?;
-        let event = |event: &Value| on_event(member, HostEvent::Event(event));
-        self.wait_until_initialized(Site { connection, host, event: &event }, initialization)?;
-        let nodes: Vec<&str> = initialization.nodes.iter().map(String::as_str).collect();
-        let expected = FormerFunction::of_new_nodes(&initialization.nodes);
-        self.require_function_of(member, (&nodes, "the new nodes"), &expected, on_event)?;
-        nodes.iter().try_for_each(|node| expected.record_pass(connection, node))
-    }
-
-    /// Without their taints, nothing would show a later run that the nodes have yet to be checked. So they are recorded as unchecked.
-    fn wait_until_initialized(
+    /// Fails unless the controller initializes the nodes within the timeout of its entry.
+    pub(crate) fn wait_until_initialized(
         &self,
         site: Site<'_>,
         initialization: &Initialization,
@@ -98,11 +76,7 @@ impl Fleet<'_> {
         let Some(Obstacle { object, reason, .. }) = site
             .wait(timeout, || Ok(initialization.observe_obstacle(site.connection).unwrap_or_else(unknown)))?
         else {
-            let expected = FormerFunction::of_new_nodes(&initialization.nodes);
-            return initialization
-                .nodes
-                .iter()
-                .try_for_each(|node| expected.announce_change(site.connection, node));
+            return Ok(());
         };
         let workload = format!("{}/{}", object.kind.to_lowercase(), object.name);
         Err(FleetError::Uninitialized {

@@ -99,6 +99,7 @@ impl Story {
             Self::Lines { lines, .. } => {
                 return match host_event {
                     HostEvent::Begun(action) => lines.begun(host, &action.to_string()),
+                    HostEvent::Activity(text) => lines.begun(host, text),
                     HostEvent::Event(event) => lines.event(host, event),
                     HostEvent::Done(_) => lines.ended(host, "done"),
                     HostEvent::Batch(text) => lines.ended(host, text),
@@ -136,6 +137,9 @@ impl From<FailedRun> for Failure {
             let own = failure.diagnostic.help.take().map(|own| format!("\n{own}"));
             failure.diagnostic.help = Some(of_hosts + &own.unwrap_or_default());
         }
+        if let Some(progress) = run.progress() {
+            failure.diagnostic.help = Some(format!("{progress}\n{}", error.help().unwrap_or_default()));
+        }
         failure
     }
 }
@@ -145,7 +149,7 @@ fn as_json(host_event: HostEvent<'_>) -> Value {
         HostEvent::Begun(action) => json!({ "event": "step-started", "action": action }),
         HostEvent::Event(event) => event.clone(),
         HostEvent::Done(action) => json!({ "event": "step-finished", "action": action }),
-        HostEvent::Batch(text) => json!({ "event": "notice", "message": text }),
+        HostEvent::Activity(text) | HostEvent::Batch(text) => json!({ "event": "notice", "message": text }),
         HostEvent::PassedOver(error) => failure_event("passed-over", error),
         HostEvent::Failed(error) => failure_event("step-failed", error),
     }

@@ -13,7 +13,7 @@ use fleet::file::{API_VERSION, ClusterFile, HostSpec, Hosts, KIND, MachineProvid
 use fleet::operations::apply::Scope;
 use fleet::operations::machines::provider::cloud::Cloud;
 use fleet::operations::machines::provider::{Answer, Machine};
-use fleet::run::batches::Batches;
+use fleet::run::Batches;
 use host::Code;
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use fleet::FleetError;
 use fleet::file::record::FileRecord;
 use fleet::file::{Hosts, MachineProvider, Role};
 use fleet::operations::machines::provider::Machine;
-use fleet::run::batches::Batches;
+use fleet::run::Batches;
 use serde_json::{Value, json};
 
 use super::arrival::{admit, announce};

@@ -1,0 +1,284 @@
+//! The gate, which every step passes unless its row in the table of actions says why not: no node may be worse afterwards than before.
+//!
+//! From right before a change until the node has passed, its Node has an annotation with what worked. So a later run knows the *suspects*
+//! that a killed or stopped run has left, and does not take their faults for older ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use host::parallel::in_parallel;
+use lifecycle::function_check::requests::{ListUncheckedNodes, MarkUnchecked};
+use lifecycle::function_check::{FunctionReport, RECOVERY_TIMEOUT};
+use lifecycle::node::requests::{ObserveNodeService, UncordonNode};
+
+use super::function_check::{CHECKING, NodeCheck, faults_of};
+use super::rollback::FormerSettings;
+use super::{HostEvent, PARALLEL_STEPS, Run, lock};
+use crate::FleetError;
+use crate::connection::hosts::Fleet;
+use crate::connection::{Connection, Site};
+use crate::file::Role;
+use crate::plan::{Action, Gate, GateScope, Plan, Recovery, Restart, Step};
+
+/// The timeout for a node while the control plane is steady.
+const NODE_TIMEOUT: Duration = Duration::from_mins(1);
+const ADVICE_FOR_SUSPECTS: &str = "if it cannot be repaired, undo its last change, or replace it";
+
+/// What the gate knows during one run.
+#[derive(Default)]
+pub(super) struct GateState {
+    /// The verdict that each node has to equal: that from before the run, or from its last pass.
+    pub(super) verdicts: BTreeMap<String, FunctionReport>,
+    /// The nodes that an earlier run has changed, and that have not passed since.
+    pub(super) suspects: BTreeSet<String>,
+    /// The suspects that were cordoned when their check began.
+    pub(super) uncordoned: BTreeSet<String>,
+    /// The nodes that have yet to pass after a step with [`Gate::Later`], each with that step.
+    pub(super) awaited: BTreeMap<String, Step>,
+    /// What the steps have replaced, by action and host; `None` once it is restored.
+    pub(super) replaced: BTreeMap<(Action, String), Option<FormerSettings>>,
+    /// Whether the run has waited for the cloud controller manager.
+    pub(super) is_initialized: bool,
+    /// When a step has last restarted a control plane.
+    control_plane_changed: Option<Instant>,
+}
+
+impl Fleet<'_> {
+    /// The nodes of the file that an earlier run has changed and not seen to work again, each with what worked before.
+    pub(crate) fn suspects(&self, plan: &Plan) -> Result<BTreeMap<String, FunctionReport>, FleetError> {
+        let member = plan.member.as_ref().and_then(|name| self.connections.get(name));
+        let Some(member) = member.filter(|_| plan.gate_scope == GateScope::AllChanges) else {
+            return Ok(BTreeMap::new());
+        };
+        let (mut suspects, present) =
+            (member.query(&ListUncheckedNodes)?, BTreeSet::from_iter(self.present_nodes()));
+        suspects.retain(|name, _| present.contains(name.as_str()) && !plan.creates_node(name));
+        Ok(suspects)
+    }
+}
+
+impl<'a> Run<'a> {
+    /// Takes the verdicts on the nodes that will pass the gate. This precedes all steps, because one step can break every node.
+    pub(super) fn observe_verdicts(&self) -> Result<(), FleetError> {
+        let plan = self.order.plan;
+        let Some(member) = &plan.member else { return Ok(()) };
+        let subject = |step: &'a Step| match self.gate_of(step)? {
+            Gate::Later(_) if step.action.creates_node() => self.peer_of(self.host(step)?.role),
+            _ => self.subject_of(step),
+        };
+        let suspects = self.fleet.suspects(plan)?;
+        let nodes: BTreeSet<&str> =
+            plan.steps.iter().filter_map(subject).chain(suspects.keys().map(String::as_str)).collect();
+        let mut verdicts =
+            self.fleet.observe_function(member, &Vec::from_iter(nodes), self.order.on_event)?.0;
+        for (node, worked) in &suspects {
+            let now = verdicts.remove(node).unwrap_or_default();
+            verdicts.insert(node.clone(), worked.clone().or(&now));
+        }
+        *lock(&self.gate) =
+            GateState { verdicts, suspects: suspects.into_keys().collect(), ..GateState::default() };
+        Ok(())
+    }
+
+    /// How a step passes the gate. A host that becomes a node passes once, as a node, and a new cluster has nothing to compare with.
+    pub(super) fn gate_of(&self, step: &Step) -> Option<Gate> {
+        let plan = self.order.plan;
+        let gate = step.action.gate();
+        let applies = match gate {
+            Gate::Exempt(_) => false,
+            Gate::Cluster(_) => plan.member.is_some(),
+            Gate::Node(_) | Gate::Later(_) => step.action.creates_node() || !plan.creates_node(&step.host),
+        };
+        (applies && plan.gate_scope != GateScope::Nothing).then_some(gate)
+    }
+
+    /// The node that has to pass after a step.
+    pub(super) fn subject_of<'s>(&'s self, step: &'s Step) -> Option<&'s str> {
+        match self.gate_of(step)? {
+            Gate::Cluster(_) => self.peer_of(Role::Worker),
+            _ => Some(&step.host),
+        }
+    }
+
+    /// A node of this role that was Ready before the run, or else the member.
+    pub(super) fn peer_of(&self, role: Role) -> Option<&'a str> {
+        let plan = self.order.plan;
+        let is_fit = |name: &&String| {
+            self.fleet.connections.contains_key(*name)
+                && !plan.down.contains(*name)
+                && !plan.creates_node(name)
+        };
+        let peer = self.fleet.file.present(role).map(|host| &host.name).find(is_fit);
+        peer.or(plan.member.as_ref()).map(String::as_str)
+    }
+
+    /// Stops the run unless the nodes that may be broken work, before an action takes another node out of service or changes it.
+    pub(super) fn guard(&self, action: Action, steps: &[&Step]) {
+        if action.drains() && !lock(&self.gate).awaited.is_empty() {
+            self.require_awaited();
+        }
+        if action.drains() && self.count_failures(|host, _| self.order.plan.creates_node(host)) > 0 {
+            self.outcome().is_cut_short = true;
+        }
+        if action.drains() || steps.iter().any(|step| matches!(self.gate_of(step), Some(Gate::Node(_)))) {
+            self.require_suspects(steps);
+        }
+    }
+
+    /// Does the work of a step. With [`Gate::Node`], it fails if the node is worse afterwards.
+    pub(super) fn through_gate(
+        &self,
+        step: &Step,
+        site: Site<'_>,
+        work: impl FnOnce() -> Result<(), FleetError>,
+    ) -> Result<(), FleetError> {
+        let Some((gate, subject)) = self.gate_of(step).zip(self.subject_of(step)) else { return work() };
+        if let Some(member) = self.member().filter(|_| !step.action.creates_node()) {
+            if gate.recovery() == Some(Recovery::RollBack) {
+                let former = self.fleet.observe_former(step, site, member)?;
+                lock(&self.gate)
+                    .replaced
+                    .extend(former.map(|it| ((step.action, step.host.clone()), Some(it))));
+            }
+            self.mark_unchecked(member, subject)?;
+        }
+        let worked = work();
+        let restarts = step.action.restarts();
+        if site.host.role == Role::ControlPlane
+            && (step.action.drains() || restarts.contains(&Restart::ControlPlane))
+        {
+            lock(&self.gate).control_plane_changed = Some(Instant::now());
+        }
+        worked?;
+        match gate {
+            Gate::Node(_) => {
+                site.begin(CHECKING);
+                self.require_pass(subject, Some(step))
+            }
+            Gate::Later(_) => {
+                lock(&self.gate).awaited.insert(step.host.clone(), step.clone());
+                if step.action.creates_node() { self.expect_new_node(site.host) } else { Ok(()) }
+            }
+            Gate::Cluster(_) | Gate::Exempt(_) => Ok(()),
+        }
+    }
+
+    /// Checks one node for all, once the steps of an action with [`Gate::Cluster`] are done. They may need each other.
+    pub(super) fn require_cluster(&self, steps: &[&'a Step]) {
+        let last = steps.last().filter(|step| matches!(self.gate_of(step), Some(Gate::Cluster(_))));
+        if let Some((step, node)) = last.and_then(|step| Some((step, self.subject_of(step)?)))
+            && !self.is_cut_short()
+        {
+            self.check_alone(node, Some(step)).unwrap_or_else(|error| self.fail(step, error));
+        }
+    }
+
+    /// Checks the nodes whose steps have [`Gate::Later`].
+    pub(super) fn require_awaited(&self) {
+        let Some(member) = self.member().filter(|_| !self.is_cut_short()) else { return };
+        if let Err(error) = self.wait_for_pod_network(member) {
+            return self.stop(&member.name, error);
+        }
+        let awaited = Vec::from_iter(std::mem::take(&mut lock(&self.gate).awaited).into_values());
+        in_parallel(&awaited, PARALLEL_STEPS, |step| {
+            self.check_alone(&step.host, Some(step)).unwrap_or_else(|error| self.fail(step, error));
+        });
+        self.recover();
+    }
+
+    /// Checks the suspects, except for those with one of these steps. Such a step comes first, and may be the repair.
+    pub(super) fn require_suspects(&self, next: &[&Step]) {
+        let mut suspects = Vec::from_iter(lock(&self.gate).suspects.clone());
+        suspects.retain(|name| next.iter().all(|step| step.host != *name) && !self.is_cut_short());
+        in_parallel(&suspects, PARALLEL_STEPS, |name| {
+            let Err(error) = self.check_alone(name, None) else { return };
+            let was_cordoned = lock(&self.gate).uncordoned.contains(name);
+            let recovery = if was_cordoned { Recovery::Cordon } else { Recovery::Advise };
+            self.stop(name, self.leave_worse(name, recovery(ADVICE_FOR_SUSPECTS), error));
+        });
+    }
+
+    /// Like [`Self::require_pass`], as an activity of its own.
+    pub(super) fn check_alone(&self, node: &str, step: Option<&Step>) -> Result<(), FleetError> {
+        (self.order.on_event)(node, HostEvent::Activity(CHECKING));
+        let passed = self.require_pass(node, step);
+        (self.order.on_event)(node, HostEvent::Batch(if passed.is_ok() { "passed" } else { "not passed" }));
+        passed
+    }
+
+    /// Fails if a node is worse than before. The help of that error is left to the recovery.
+    fn require_pass(&self, name: &str, step: Option<&Step>) -> Result<(), FleetError> {
+        let Some((member, node)) = self.member().zip(self.fleet.connections.get(name)) else { return Ok(()) };
+        self.uncordon_suspect(member, name)?;
+        let gate = step.map(|step| step.action.gate());
+        let recovery = gate.and_then(Gate::recovery);
+        let (before, changed) = {
+            let state = lock(&self.gate);
+            (state.verdicts.get(name).cloned().unwrap_or_default(), state.control_plane_changed)
+        };
+        // New nodes and add-ons pull images first. Nothing would be gained by giving up early on them.
+        let is_slow = matches!(gate, Some(Gate::Later(_))) || matches!(recovery, Some(Recovery::Advise(_)));
+        let timeout =
+            if is_slow { RECOVERY_TIMEOUT } else { timeout_of_node(changed.map(|it| it.elapsed())) };
+        let check = NodeCheck {
+            accepts_policies: step.is_some_and(|step| step.entry.is_some()),
+            is_interruptible: recovery != Some(Recovery::RollBack),
+            ..NodeCheck::new(member, node, timeout)
+        };
+        let (verdict, findings) =
+            check.compare(&before, &|event| (self.order.on_event)(name, HostEvent::Event(event)))?;
+        if !findings.errors.is_empty() {
+            return Err(FleetError::NotWorking {
+                faults: faults_of(name, findings.errors),
+                help: String::new(),
+            });
+        }
+        member.query(&MarkUnchecked { node: name.into(), before: None })?;
+        let mut state = lock(&self.gate);
+        state.suspects.remove(name);
+        state.verdicts.insert(name.into(), verdict);
+        Ok(())
+    }
+
+    /// Records on a Node what works there. A node on which nothing was seen to work has nothing to lose.
+    pub(super) fn mark_unchecked(&self, member: &Connection, node: &str) -> Result<(), FleetError> {
+        let working = lock(&self.gate).verdicts.get(node).map(FunctionReport::working);
+        match working.filter(|working| *working != FunctionReport::default()) {
+            None => Ok(()),
+            before => member.query(&MarkUnchecked { node: node.into(), before }),
+        }
+    }
+
+    /// A suspect stays cordoned until its check, which may need Pods that can run only there, such as a webhook's.
+    fn uncordon_suspect(&self, member: &Connection, node: &str) -> Result<(), FleetError> {
+        let plan = self.order.plan;
+        let is_due = self.is_suspect(node)
+            && (plan.patch.is_some() || plan.steps.contains(&Step::new(node, Action::Uncordon)));
+        if is_due && member.query(&ObserveNodeService { node: node.into() })?.is_cordoned_by_us {
+            member.query(&UncordonNode { node: node.into() })?;
+            lock(&self.gate).uncordoned.insert(node.into());
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_suspect(&self, node: &str) -> bool {
+        lock(&self.gate).suspects.contains(node)
+    }
+}
+
+/// After an API server has restarted, kube-proxy and the kubelets take their time to watch it again, whatever the node's own state is.
+fn timeout_of_node(since_control_plane_change: Option<Duration>) -> Duration {
+    let recovery = since_control_plane_change.map(|elapsed| RECOVERY_TIMEOUT.saturating_sub(elapsed));
+    recovery.unwrap_or_default().max(NODE_TIMEOUT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_gets_longer_while_the_cluster_recovers_from_a_restart_of_an_api_server() {
+        let seconds = |elapsed: Option<u64>| timeout_of_node(elapsed.map(Duration::from_secs)).as_secs();
+        assert_eq!([None, Some(0), Some(50), Some(270), Some(900)].map(seconds), [60, 300, 250, 60, 60]);
+    }
+}
