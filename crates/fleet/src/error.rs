@@ -304,7 +304,9 @@ impl FleetError {
         if errors.iter().any(is_local) {
             return errors.into_iter().find(is_local);
         }
-        if errors.len() < 2 {
+        // Neither says anything about a node, so each keeps its kind unless a host has failed.
+        let is_no_fault = |error: &Self| matches!(error, Self::ConnectionLost { .. } | Self::Interrupted);
+        if errors.len() < 2 || errors.iter().all(is_no_fault) {
             return errors.pop();
         }
         let help = Self::help_of_all(&errors);
@@ -465,6 +467,17 @@ mod tests {
         let errors =
             vec![FleetError::NoClient(io::ErrorKind::NotFound.into()), FleetError::unfit("w1", "x", None)];
         assert!(matches!(FleetError::join(errors), Some(FleetError::NoClient(_))));
+    }
+
+    #[test]
+    fn lost_connections_and_interruptions_keep_their_kind() {
+        let lost = |host: &str| FleetError::ConnectionLost { host: host.into(), reason: "x".into() };
+        assert!(matches!(
+            FleetError::join(vec![lost("w1"), lost("w2")]),
+            Some(FleetError::ConnectionLost { .. })
+        ));
+        let interrupted = vec![FleetError::Interrupted, FleetError::Interrupted];
+        assert!(matches!(FleetError::join(interrupted), Some(FleetError::Interrupted)));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use lifecycle::addons::manifests::Obstacle;
 use serde_json::json;
 
 use crate::FleetError;
-use crate::connection::Connection;
+use crate::connection::{Connection, interrupt};
 use crate::file::HostSpec;
 use serde_json::Value;
 
@@ -35,6 +35,7 @@ impl Site<'_> {
     }
 
     /// Repeats `attempt` until it meets no obstacle. Returns an obstacle that is lasting, or is left at the timeout.
+    /// Ctrl-C ends the wait.
     pub(crate) fn wait(
         &self,
         timeout: Duration,
@@ -51,6 +52,7 @@ impl Site<'_> {
                     &json!({ "event": "waiting", "for": obstacle.object.to_string(), "cause": obstacle.reason, "secondsLeft": left.as_secs() }),
                 );
             }
+            interrupt::check()?;
             thread::sleep(POLL_INTERVAL);
             self.connection.confirm()?;
         }

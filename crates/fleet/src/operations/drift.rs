@@ -2,6 +2,7 @@
 
 use crate::FleetError;
 use crate::connection::hosts::Fleet;
+use crate::connection::interrupt;
 use crate::observed::{FleetState, member};
 use lifecycle::drift::DriftDecision;
 use lifecycle::drift::requests::ResolveDrift;
@@ -19,6 +20,7 @@ impl Fleet<'_> {
         // Kubelets and container runtimes restart, one host at a time. Another run may take over meanwhile, so check
         // the locks before each host.
         nodes.try_for_each(|connection| {
+            interrupt::check()?;
             connection.confirm_with(member)?;
             connection.query(&ResolveDrift(verdict(&connection.name)))
         })

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::connection::hosts::{Dated, Fleet};
+use crate::connection::interrupt;
 use crate::file::Role;
 use crate::observed::{member, only_own_nodes};
 
@@ -150,6 +151,7 @@ impl<'a> Rotation<'a> {
                 let is_aborted = matches!(order, RotationOrder::Abort);
                 return Ok(RotationEnd::Ended(self.replacement.clone().filter(|_| !is_aborted)));
             };
+            interrupt::check()?;
             let named = |role| -> Vec<&Connection> {
                 let is_named =
                     |host: &&Connection| nodes.contains(&host.name) && !failed_workers.contains(&host.name);

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::FleetError;
 use crate::connection::hosts::{Dated, Fleet};
+use crate::connection::interrupt;
 use crate::connection::{Connection, Site};
 use crate::file::Role;
 use crate::observed::{member, only_own_nodes};
@@ -134,6 +135,7 @@ impl Fleet<'_> {
         let mut report = run(first, &words.iter().map(String::as_str).chain(["--yes"]).collect::<Vec<_>>())?;
         for _ in 0..VISITS * self.file.present(Role::ControlPlane).count() {
             let Some(next) = report.other_nodes.first() else { return Ok(report.key) };
+            interrupt::check()?;
             let help = "add it to the file, or run there: kubewright encryption continue";
             let unknown = || {
                 FleetError::unfit(

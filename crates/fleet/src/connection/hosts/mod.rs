@@ -14,7 +14,7 @@ use lifecycle::backup::requests::ObserveClusterUid;
 
 use crate::FleetError;
 use crate::connection::programs::Programs;
-use crate::connection::{Connection, is_unresponsive};
+use crate::connection::{Connection, interrupt, is_unresponsive};
 use crate::file::{ClusterFile, HostSpec, Role, Ssh, State, own_notation};
 use serde::{Deserialize, Serialize};
 
@@ -151,6 +151,7 @@ impl<'a> Fleet<'a> {
                 if begin.elapsed() < COMMAND_POLL_INTERVAL {
                     on_wait(name, command);
                 }
+                interrupt::check()?;
                 thread::sleep(COMMAND_POLL_INTERVAL);
                 facts = dated(connection.query(&ObserveFacts)?);
             }

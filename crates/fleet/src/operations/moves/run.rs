@@ -12,6 +12,7 @@ use super::{Moves, detection};
 use crate::FleetError;
 use crate::connection::agent::Served;
 use crate::connection::hosts::{Fleet, PARALLEL_QUERIES, all};
+use crate::connection::interrupt;
 use crate::plan::Action;
 use crate::run::HostEvent;
 
@@ -43,6 +44,8 @@ impl Fleet<'_> {
         if let Some(host) = control_planes.last() {
             self.back_up_before(host, Irreversible::Move, on_event)?;
         }
+        // The control-plane nodes move as one step.
+        interrupt::check()?;
         let begin = |host: &&str| {
             on_event(host, HostEvent::Begun(Action::Readdress));
             moves.nodes.get(*host).map_or(Ok(()), |plan| self.order(host, &BeginMove(plan.clone())))
@@ -69,6 +72,7 @@ impl Fleet<'_> {
         };
         let (serving, others): (Vec<&str>, Vec<&str>) = workers.iter().copied().partition(is_serving);
         for batch in [others.as_slice()].into_iter().chain(serving.chunks(1)) {
+            interrupt::check()?;
             self.order_all(batch, &SwitchAddresses)?;
             self.order_all(batch, &FinishMove)?;
         }

@@ -19,6 +19,7 @@ use super::preparation::is_preparation;
 use super::{BackupWish, Choice, Course, Data, Leftovers, Remains, Restore, RestoreWish};
 use crate::FleetError;
 use crate::connection::hosts::all;
+use crate::connection::interrupt;
 use crate::connection::{Connection, Site, Upload};
 use crate::file::Role;
 use crate::plan::{Action, Plan, Step};
@@ -211,6 +212,7 @@ impl Restore<'_> {
             host: host.ok_or_else(|| FleetError::unfit(&step.host, "it is not in the file", None))?,
             event: &|event| tell(HostEvent::Event(event)),
         };
+        interrupt::check()?;
         tell(HostEvent::Begun(step.action));
         let done = self.perform(order, step.action, site);
         tell(done.as_ref().map_or_else(HostEvent::Failed, |_| HostEvent::Done(step.action)));
