@@ -7,6 +7,9 @@ use kubeadm::observed::node_limit::MAX_NODES;
 use lifecycle::settings::shared_settings::{ClusterFields, PodRange};
 use serde_json::Value;
 
+use kubeadm::context::finding::CheckName;
+use kubeadm::preflight::IgnoredChecks;
+
 use super::{ClusterFile, State};
 use crate::FleetError;
 
@@ -16,12 +19,16 @@ const POD_RANGE_CHECK: &str = "PodRange";
 const CHOSEN_RANGE: &str = "10.244.0.0/16";
 
 impl ClusterFile {
+    /// Whether `ignorePreflightErrors` covers the check of this name.
+    pub(crate) fn ignores(&self, check: &str) -> bool {
+        IgnoredChecks::new(&self.ignore_preflight_errors).covers(&CheckName(check.into()))
+    }
+
     /// Fails if the Pod range of a new cluster is too small for the hosts and `further` nodes.
     pub fn check_pod_range(&self, path: &Path, further: usize) -> Result<(), FleetError> {
         let nodes = self.nodes(further);
-        let ignores = |name: &String| [POD_RANGE_CHECK, "all"].iter().any(|it| name.eq_ignore_ascii_case(it));
         let Some(range) = self.pod_range().filter(|range| range.nodes < nodes) else { return Ok(()) };
-        if self.ignore_preflight_errors.iter().any(ignores) {
+        if self.ignores(POD_RANGE_CHECK) {
             return Ok(());
         }
         let prefix = u32::from(range.node_mask).saturating_sub(nodes.next_power_of_two().ilog2());

@@ -16,11 +16,10 @@ use std::path::Path;
 impl Fleet<'_> {
     /// Checks that joining hosts and existing nodes can reach each other on the required ports. Changes nothing.
     pub fn try_ways(&self, seen: &FleetState, plan: &Plan) -> Result<(), FleetError> {
-        let is_ignored = |name: &String| name == ports::CHECK || name == "all";
         let read = |path: &Path| Some(host::text::lossy(&Upload::new(path).ok()?.whole().ok()?));
         let network = self.file.network_name().and_then(|name| Source::parse(name).usual_network(read));
         let ways = ports::ways(self.file, seen, plan, network);
-        if ways.is_empty() || self.file.ignore_preflight_errors.iter().any(is_ignored) {
+        if ways.is_empty() || self.file.ignores(ports::CHECK) {
             return Ok(());
         }
         let hosts = self.file.hosts_by_name();
