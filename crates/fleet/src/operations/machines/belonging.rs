@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use host::ShellWord;
-use lifecycle::agent::facts::HostFacts;
+use lifecycle::agent::facts::{HostFacts, INTERFACE};
 use lifecycle::settings::KnownNode;
 
 use crate::connection::hosts::Dated;
@@ -150,9 +150,12 @@ impl Evidence {
     }
 }
 
-/// Whether two hosts are the same machine.
+/// Whether two hosts are the same machine. Different machines may share single values, such as the MAC address of a management port.
 fn is_one(one: &HostFacts, other: &HostFacts) -> bool {
-    one.identity.iter().any(|value| other.identity.contains(value))
+    let lasting = |facts: &HostFacts| {
+        Vec::from_iter(facts.identity.iter().filter(|it| !it.starts_with(INTERFACE)).cloned())
+    };
+    !lasting(one).is_empty() && lasting(one) == lasting(other)
 }
 
 #[cfg(test)]
