@@ -242,7 +242,9 @@ fn parse_direct(entry: &str) -> Result<String, String> {
     let lower = entry.to_lowercase();
     // Only Go reads a star before the dot.
     let plain = lower.strip_prefix('*').filter(|rest| rest.starts_with('.')).unwrap_or(&lower);
-    match Subnet::parse(plain) {
+    let plain = plain.strip_suffix('.').unwrap_or(plain);
+    let plain = plain.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(plain);
+    match Subnet::parse(plain).or_else(|| starred_range(plain)) {
         Some(range) => Ok(range.to_string()),
         None if parse_host_port(plain.trim_start_matches('.')).is_ok() => Ok(plain.into()),
         None => Err(format!(
@@ -250,6 +252,13 @@ fn parse_direct(entry: &str) -> Result<String, String> {
              203.0.113.0/24"
         )),
     }
+}
+
+/// The range that an entry such as `192.168.*` or `10.*.*.*` stands for.
+fn starred_range(entry: &str) -> Option<Subnet> {
+    let octets = Vec::from_iter(entry.strip_suffix(".*")?.trim_end_matches(".*").split('.'));
+    let zeros = ".0".repeat(4_usize.checked_sub(octets.len()).filter(|missing| *missing > 0)?);
+    Subnet::parse(&format!("{}{zeros}/{}", octets.join("."), 8 * octets.len()))
 }
 
 #[cfg(test)]
@@ -301,8 +310,16 @@ mod tests {
         check("http://ann:hunter2@proxy", Some("hunter2"), &[], "both the URL and a file");
         check("http://ann@proxy", Some("ann\nhunter2\n"), &[], "one line");
         check("http://ann@proxy", Some("\n"), &[], "one line");
-        check("http://proxy", None, &["10.*"], "cannot be exempt");
+        check("http://proxy", None, &["10.*.7"], "cannot be exempt");
         check("http://proxy", None, &["a\";b"], "cannot be exempt");
+    }
+
+    #[test]
+    fn exemptions_are_read_as_real_lists_write_them() {
+        let proxy =
+            parsed("http://proxy", None, &["192.168.*,10.*.*.*,.svc.,[::1],203.0.113.*,corp.example."])
+                .unwrap();
+        assert_eq!(proxy.own_direct(), ["203.0.113.0/24", "corp.example"]);
     }
 
     #[test]

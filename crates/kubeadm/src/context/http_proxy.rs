@@ -250,7 +250,7 @@ mod tests {
         check(&[("HOME", "/root"), ("NO_PROXY", "a")], Some("http://stored:1"));
         check(&[("https_proxy", "http://shell:2")], Some("http://shell:2"));
         check(&[("HTTPS_PROXY", "")], None);
-        let merged = with_stored(&host, &[("no_proxy".into(), "alerts.example, 10.*".into())]).unwrap();
+        let merged = with_stored(&host, &[("no_proxy".into(), "alerts.example, a*b".into())]).unwrap();
         assert_eq!(HttpProxy::from_variables(&merged).unwrap().direct(), ["alerts.example"]);
     }
 }

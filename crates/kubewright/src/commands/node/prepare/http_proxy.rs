@@ -30,7 +30,10 @@ pub(super) fn setting(command: &Command<'_>) -> Result<Option<HttpProxySetting>,
     let setting =
         HttpProxySetting::parse(flags.string(names::HTTP_PROXY), password, &flags.list(names::NO_PROXY))
             .map_err(|reason| {
-                usage(&format!("--http-proxy: {reason}"), "see: kubewright node prepare --help")
+                usage(
+                    &format!("the HTTP proxy cannot be set: {reason}"),
+                    "see: kubewright node prepare --help",
+                )
             })?;
     // A new password or URL must not send the user's own servers to the proxy.
     let former = if flags.changed(names::NO_PROXY) {
