@@ -40,6 +40,13 @@ pub(super) fn check_directory_free(view: &View<'_>, path: &str) -> Option<Proble
     };
     match view.host.list(Path::new(path)) {
         Ok(None) => None,
+        // A new file system has this entry. Its mount point cannot be removed, and `reset` is not needed.
+        Ok(Some(names)) if names == ["lost+found"] => {
+            Some(Problem::error(format!("{path} is not empty")).fixed_by(format!(
+                "it has only lost+found, as a new disk does: rmdir {}",
+                ShellWord::new(&format!("{path}/lost+found"))
+            )))
+        }
         Ok(Some(names)) => (!names.is_empty()).then(taken),
         // A file in place of the directory is an obstacle too.
         Err(HostError::File { source, .. })
