@@ -38,8 +38,13 @@ impl Problem {
             Self::InvalidValue { source: ValueError::Duration(_), .. } => {
                 cluster::api::schema::GoDuration::HELP.to_owned()
             }
-            Self::TooManyArguments { surplus, .. } if surplus == "\\" => {
+            Self::TooManyArguments { surplus, .. } if surplus.starts_with([' ', '\\']) => {
                 "remove the backslash; it was probably copied from the end of a line".to_owned()
+            }
+            Self::TooManyArguments { surplus, .. } | Self::SurplusWord { word: surplus, .. }
+                if surplus.starts_with(['\u{2013}', '\u{2014}']) =>
+            {
+                "replace the long dash with --; a web page or an editor has probably changed it".to_owned()
             }
             Self::SurplusWord { instead, .. } => instead.clone()?,
             _ => return None,
