@@ -23,7 +23,7 @@ mod http_proxy;
 mod labels;
 mod manifests;
 mod named_file;
-mod network;
+pub(crate) mod network;
 mod node;
 mod packages;
 pub mod patches;

@@ -15,6 +15,9 @@ use super::ClusterFile;
 use super::described::Described;
 use crate::file::document;
 
+/// The beginning of the identity of a manifest beside the cluster file.
+const LOCAL_MANIFEST: &str = "manifest ";
+
 /// The Pod network of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(from = "String")]
@@ -36,6 +39,11 @@ impl From<String> for Network {
 }
 
 impl Network {
+    /// The network that a cluster has recorded. Returns `None` for no network, and for a manifest of which only the digest is known.
+    pub(crate) fn from_identity(identity: &str) -> Option<Self> {
+        (!identity.is_empty() && !identity.starts_with(LOCAL_MANIFEST)).then(|| identity.to_owned().into())
+    }
+
     /// The name of a known network, without its version.
     pub(crate) fn choice(&self) -> Option<&'static str> {
         let Source::Known(choice, _) = Source::parse(&self.name) else { return None };
@@ -111,7 +119,7 @@ impl ClusterFile {
             let digest = hex::encode(&Sha256::digest(&content)[..6]);
             let plugin = plugin(&name, Some(host::text::lossy(&content)));
             self.network =
-                Some(Network { name, identity: format!("manifest {digest}"), plugin, is_local: true });
+                Some(Network { name, identity: format!("{LOCAL_MANIFEST}{digest}"), plugin, is_local: true });
             return None;
         }
         let name = name

@@ -31,11 +31,13 @@ impl Run<'_> {
                 fleet.add_images(site, bundle()?, !self.order.plan.creates_node(&step.host))
             }
             (Action::UpgradeCluster, _) => fleet.upgrade_cluster(site),
-            (Action::ConfigureCluster, _) => fleet.configure_cluster(site, self.order.plan),
+            (Action::ConfigureCluster, _) => {
+                fleet.with_rollouts(step, site, || fleet.configure_cluster(site, self.order.plan))
+            }
             (Action::ConfigureNode, Some(member)) => fleet.configure_node(site, member),
-            (Action::Patch, _) => fleet.patch(site),
+            (Action::Patch, _) => fleet.with_rollouts(step, site, || fleet.patch(site)),
             (Action::SetArguments, _) => fleet.set_arguments(site),
-            (Action::ApplyNetwork, _) => fleet.apply_network(site),
+            (Action::ApplyNetwork, _) => fleet.apply_network(site, fleet.file.network.as_ref()),
             (Action::ApplyManifests, _) => {
                 fleet.start_cloud_controller(site, self.order.plan, step)?;
                 fleet.apply_manifests(site, step.entry.as_deref().unwrap_or_default())
@@ -43,7 +45,8 @@ impl Run<'_> {
             (Action::RemoveManifests, _) => {
                 fleet.remove_manifests(site, step.entry.as_deref().unwrap_or_default())
             }
-            (Action::SizeAddons, _) => site.connection.query(&SizeAddons(fleet.file.addon_sizes())),
+            (Action::SizeAddons, _) => fleet
+                .with_rollouts(step, site, || site.connection.query(&SizeAddons(fleet.file.addon_sizes()))),
             (Action::StartProxy, _) => fleet.start_proxy(site, &self.order.plan.api_servers),
             (Action::SwitchEndpoint, _) => fleet.switch_endpoint(site),
             (Action::Init, _) => {

@@ -15,6 +15,7 @@ use lifecycle::settings::shared_settings::requests::{RememberFields, RememberSet
 use crate::FleetError;
 use crate::connection::hosts::{Fleet, PARALLEL_QUERIES, all};
 use crate::connection::{Connection, Site, Upload};
+use crate::file::network::Network;
 use crate::file::patches::Patches;
 use crate::observed::FleetState;
 use crate::observed::drift::Difference;
@@ -127,16 +128,16 @@ impl Fleet<'_> {
         site.connection.query(&SetKubeletArguments(self.file.own_settings(site.host).arguments))
     }
 
-    /// Installs the Pod network of the cluster file, or applies a new manifest of the existing one.
-    pub(crate) fn apply_network(&self, site: Site<'_>) -> Result<(), FleetError> {
+    /// Installs a Pod network, or applies a new manifest of the existing one.
+    pub(crate) fn apply_network(&self, site: Site<'_>, wanted: Option<&Network>) -> Result<(), FleetError> {
         let present = self.ask_fields(site.connection)?;
         site.connection.query(&RememberFields { fields: present.before_network_change() })?;
         let before_failure = present.version_before_failed_change();
         let running = before_failure.or(present.plugin_version.as_deref());
         // The way back drops the settings of the manifest that has failed.
         let goes_back = before_failure.is_some()
-            && present.remembered.get(NETWORK).is_some_and(|it| it == self.file.network_identity());
-        let applied = self.with_network(site.connection, |network| {
+            && wanted.is_some_and(|it| present.remembered.get(NETWORK) == Some(&it.identity));
+        let applied = with_network(site.connection, wanted, |network| {
             let Some(network) = network else { return Ok(()) };
             // Unless the file names a version, a running network keeps its own.
             let kept = running
@@ -155,23 +156,23 @@ impl Fleet<'_> {
         }
         applied
     }
+}
 
-    /// Calls `work` with a name of the Pod network that is valid on the host. A manifest on this machine is uploaded
-    /// first.
-    pub(crate) fn with_network(
-        &self,
-        connection: &Connection,
-        work: impl FnOnce(Option<&str>) -> Result<(), FleetError>,
-    ) -> Result<(), FleetError> {
-        let named = self.file.network_name();
-        let manifest = named.and_then(|name| match Source::parse(name) {
-            Source::File(path) => Upload::new(&path).ok(),
-            _ => None,
-        });
-        let brought = manifest.map(|file| connection.bring_file(MANIFEST, &file)).transpose()?;
-        work(brought.as_deref().or(named))?;
-        brought.map_or(Ok(()), |path| connection.forget_file(&path))
-    }
+/// Calls `work` with a name of the Pod network that is valid on the host. A manifest on this machine is uploaded
+/// first.
+pub(crate) fn with_network(
+    connection: &Connection,
+    network: Option<&Network>,
+    work: impl FnOnce(Option<&str>) -> Result<(), FleetError>,
+) -> Result<(), FleetError> {
+    let named = network.map(|network| network.name.as_str());
+    let manifest = named.and_then(|name| match Source::parse(name) {
+        Source::File(path) => Upload::new(&path).ok(),
+        _ => None,
+    });
+    let brought = manifest.map(|file| connection.bring_file(MANIFEST, &file)).transpose()?;
+    work(brought.as_deref().or(named))?;
+    brought.map_or(Ok(()), |path| connection.forget_file(&path))
 }
 
 /// Updates the labels in the kubelet's arguments that the kubelet would otherwise restore at its next start.

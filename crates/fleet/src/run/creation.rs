@@ -32,6 +32,7 @@ use crate::connection::{Connection, Site};
 use crate::file::endpoint::{is_same_address, with_port};
 use crate::file::{Endpoint, Role, add_argument};
 use crate::plan::{Plan, is_of_dns, remembered_of};
+use crate::run::changes::with_network;
 
 /// How long a proxy listens before it takes the virtual address, and how often that is awaited.
 const ELECTION_TIME: Duration = Duration::from_secs(5);
@@ -162,7 +163,7 @@ impl Fleet<'_> {
             arguments.iter().for_each(|(name, value)| add_argument(configuration, "apiServer", name, value));
         }
         let config = documents(&[first], &cluster);
-        self.with_network(site.connection, |network| {
+        with_network(site.connection, self.file.network.as_ref(), |network| {
             let words = ["init", "--config", "/dev/stdin"].into_iter();
             let words = words.chain(network.into_iter().flat_map(|network| ["--network", network]));
             site.operate(

@@ -81,6 +81,31 @@ pub async fn mark_node(context: Context<'_>, request: &MarkRequest) -> Result<()
         .map_err(failed)
 }
 
+/// Returns the request that gives the Node its present labels and taints again after `request`; `None` if there is no such Node.
+pub(super) async fn invert_marks(
+    context: Context<'_>,
+    request: &MarkRequest,
+) -> Result<Option<MarkRequest>, NodeError> {
+    let client = administrator(context, None).await?;
+    let failed = |source| NodeError::Api { context: format!("cannot read node {}", request.node), source };
+    let path = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).map_err(failed)?;
+    let node = client.find(&path.named(&request.node)).await.map_err(failed)?;
+    Ok(node.map(|node| inverse(&node, request)))
+}
+
+fn inverse(node: &Value, request: &MarkRequest) -> MarkRequest {
+    let present = Marks::of(node);
+    let values = |changed: &BTreeMap<String, Option<String>>, all: &BTreeMap<String, String>| {
+        changed.keys().map(|name| (name.clone(), all.get(name).cloned())).collect()
+    };
+    MarkRequest {
+        node: request.node.clone(),
+        labels: values(&request.labels, &present.labels),
+        taints: values(&request.taints, &present.taints),
+        applied: Marks::applied(node),
+    }
+}
+
 /// Builds the patch. Taints are replaced as one list, so `resourceVersion` turns a concurrent change into a conflict
 /// instead of losing it.
 fn patch(node: &Value, request: &MarkRequest) -> Value {
@@ -122,6 +147,10 @@ mod tests {
             taints: [("gpu:NoSchedule".into(), None), ("db:NoExecute".into(), Some("1".into()))].into(),
             applied: applied.clone(),
         };
+        let undo = inverse(&node, &request);
+        assert_eq!(json!(undo.labels), json!({ "disk": "hdd", "zone": null }));
+        assert_eq!(json!(undo.taints), json!({ "gpu:NoSchedule": "true", "db:NoExecute": null }));
+        assert_eq!(undo.applied, Marks::default());
         let mut patch = patch(&node, &request);
         assert_eq!(patch["metadata"]["labels"], json!({ "disk": "ssd", "zone": null }));
         assert_eq!(patch["metadata"]["resourceVersion"], "7");

@@ -55,19 +55,19 @@ serve! {
         ListStoredNodes, PlanMove, CheckMoveOutage, BeginMove, SetDetours, UpdateNextMember,
         SwitchWithoutWaiting, SwitchAddresses, FinishMove, TrustAddresses, EndMove,
     ],
-    lifecycle::settings::requests => [ListNodes, MarkNode],
+    lifecycle::settings::requests => [ListNodes, MarkNode, InvertMarks, ObserveObjects, RestoreObjects],
     lifecycle::settings::features::requests => [
         CompareFeatures, FindFeatures, SetHttpProxy, SetRegistries, HardenHost, TryApiServerFiles, PlaceApiServerFiles,
-        LinkApiServerFiles, PlaceBackupFiles, ForgetPasswords,
+        LinkApiServerFiles, PlaceBackupFiles, ForgetPasswords, ObserveHttpProxy, ObserveRegistries,
     ],
     lifecycle::settings::own_settings::requests => [
         CompareOwnSettings, CompareBundle, RecordReceived, SetKubeletArguments, SetKubeletLabels,
-        SaveFormerPatches,
+        SaveFormerPatches, ObservePatches, ObserveKubeletArguments, RestoreKubeletArguments,
     ],
     lifecycle::settings::shared_settings::requests => [
         CompareSettings, AnnounceSettings, HasOlderManifests, RememberSettings, AddCertificateNames,
         RecordSettingsApplied, ObserveClusterFields, RememberFields, StartKubeProxyTrial,
-        ObserveKubeProxyTrial, EndKubeProxyTrial, ConfigureKubeProxy,
+        ObserveKubeProxyTrial, EndKubeProxyTrial, ConfigureKubeProxy, ObserveSettings, RestoreSettings,
     ],
     lifecycle::etcd::known_members => [ListEtcdMembers],
 }

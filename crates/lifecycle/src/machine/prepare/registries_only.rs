@@ -37,6 +37,25 @@ pub fn changes(
     }))
 }
 
+/// The files that [`set`] has written, and those that others have put at the `wanted` paths; `None` if one of them is not text.
+pub fn observe(context: Context<'_>, wanted: &[PathBuf]) -> Result<Option<RegistryFiles>, PrepareError> {
+    let host = context.host;
+    if Facts::observe(host, false)?.other_runtime().is_some() {
+        return Ok(None);
+    }
+    let directory = registries::directory(context)?;
+    // Without any file, the steps remove all that earlier runs have written.
+    let removals = registries::writing(context, std::iter::empty())?;
+    let written = removals.iter().filter_map(|step| step.file()?.strip_prefix(&directory).ok());
+    let mut files = RegistryFiles::new();
+    for path in written.chain(wanted.iter().map(PathBuf::as_path)) {
+        let Some(content) = host.read(&directory.join(path))? else { continue };
+        let Ok(text) = String::from_utf8(content) else { return Ok(None) };
+        files.insert(path.to_owned(), text);
+    }
+    Ok(Some(files))
+}
+
 /// Writes the files, and restarts containerd, which leaves Pods running.
 pub async fn set(context: Context<'_>, files: &RegistryFiles) -> Result<(), PrepareError> {
     let (host, mut facts) = (context.host, Facts::observe(context.host, false)?);

@@ -1,6 +1,9 @@
 //! The requests about the fields `files`, `httpProxy`, `registries`, `hardened` and `backup` of a cluster file.
 
+use std::path::PathBuf;
+
 use cluster::api::http_proxy::HttpProxySetting;
+use kubeadm::context::http_proxy::stored;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -11,7 +14,7 @@ use super::{
     set_registries,
 };
 use crate::backup;
-use crate::machine::prepare::{http_proxy, passwords};
+use crate::machine::prepare::{http_proxy, passwords, registries_only};
 use crate::protocol::{Agent, Refusal, Request};
 use crate::sandbox::Verdict;
 
@@ -68,6 +71,34 @@ impl Request for SetRegistries {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(set_registries(agent.context, &self.0).await?)
+    }
+}
+
+/// Reads the HTTP proxy that the host has stored, with its password.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveHttpProxy;
+
+impl Request for ObserveHttpProxy {
+    type Answer = HttpProxySetting;
+    const NAME: &str = "former/httpProxy";
+    const DOING: &str = "reading the HTTP proxy";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(stored(agent.context.host)?.map_or(HttpProxySetting::None, HttpProxySetting::Through))
+    }
+}
+
+/// Reads what [`SetRegistries`] would replace or remove with files of these paths. The answer is `None` if one of them is not text.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveRegistries(pub Vec<PathBuf>);
+
+impl Request for ObserveRegistries {
+    type Answer = Option<RegistryFiles>;
+    const NAME: &str = "former/registries";
+    const DOING: &str = "reading the registries";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(registries_only::observe(agent.context, &self.0)?)
     }
 }
 

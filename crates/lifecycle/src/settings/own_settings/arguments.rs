@@ -24,6 +24,7 @@ use kubeadm::plan::{Plan, RunError, Step, run as carry_out};
 use kubeadm::secrets::{self, Cover, HIDDEN};
 use kubeadm::situation::{Operation, Permit};
 use pki::KeyAlgorithm;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::Altered;
@@ -50,8 +51,8 @@ pub(super) fn compare(
     former: &BTreeSet<String>,
     wanted: &Arguments,
 ) -> Result<(Vec<Altered>, Vec<Altered>), HostError> {
-    let file = read(host)?;
-    let differing = values(former, wanted).filter_map(|(name, to)| {
+    let (file, wanted) = (read(host)?, as_written(wanted));
+    let differing = values(former, &wanted).filter_map(|(name, to)| {
         let from = if to.is_empty() { file.values(name) } else { in_force(host, &file, name) };
         (from != to).then(|| Altered { name: name.clone(), from: shown(name, &from), to: shown(name, &to) })
     });
@@ -78,6 +79,43 @@ pub(super) fn awaits_restart(host: &dyn Observe) -> bool {
 /// Restarts the kubelet with these arguments, and restores the previous ones if it fails to start. Containers keep
 /// running.
 pub async fn set_arguments(context: Context<'_>, wanted: &Arguments) -> Result<(), NodeError> {
+    restart_with(context, &as_written(wanted)).await
+}
+
+/// The kubelet's arguments before a change. They may contain secrets.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerArguments {
+    /// The arguments that may change, as they are written. One that is not set has no values.
+    values: Arguments,
+    /// The names of the arguments that come from the cluster file.
+    of_file: BTreeSet<String>,
+}
+
+impl FormerArguments {
+    /// Reads what [`set_arguments`] would replace.
+    pub(super) fn observe(host: &dyn Observe, wanted: &Arguments) -> Result<Self, NodeError> {
+        let of_file = Memory::load(host)?.arguments;
+        // The backup of an interrupted run has the last arguments that are known to work.
+        let file = match host.read_text(&backup())? {
+            Some(text) => FlagsFile::parse(&text),
+            None => read_to_edit(host)?,
+        };
+        let names = wanted.keys().chain(&of_file);
+        Ok(Self { values: names.map(|name| (name.clone(), file.values(name))).collect(), of_file })
+    }
+
+    /// Restarts the kubelet with these arguments, unless it has them.
+    pub(super) async fn restore(self, context: Context<'_>) -> Result<(), NodeError> {
+        let (host, file) = (context.host, read(context.host)?);
+        if awaits_restart(host) || self.values.iter().any(|(name, values)| file.values(name) != *values) {
+            restart_with(context, &self.values).await?;
+        }
+        Memory { arguments: self.of_file, ..Memory::load(host)? }.save(host)
+    }
+}
+
+/// Like [`set_arguments`], for values that [`as_written`] has formatted.
+async fn restart_with(context: Context<'_>, wanted: &Arguments) -> Result<(), NodeError> {
     let host = context.host;
     KubeletService::observe(host).require_flags()?;
     let _permit = Permit::on_host(context, Operation::KubeletArguments)?;
@@ -157,8 +195,13 @@ fn values<'a>(
     wanted: &'a Arguments,
 ) -> impl Iterator<Item = (&'a String, Vec<String>)> {
     let deleted = former.iter().filter(|name| !wanted.keys().any(|other| is_same(name, other)));
-    let named = wanted.iter().map(|(name, values)| (name, values.iter().map(|it| written(it)).collect()));
+    let named = wanted.iter().map(|(name, values)| (name, values.clone()));
     named.chain(deleted.map(|name| (name, Vec::new())))
+}
+
+fn as_written(arguments: &Arguments) -> Arguments {
+    let format = |values: &[String]| values.iter().map(|value| written(value)).collect();
+    arguments.iter().map(|(name, values)| (name.clone(), format(values))).collect()
 }
 
 /// Returns the values that the kubelet uses, even if no argument sets them.

@@ -19,7 +19,7 @@ use kubeadm::observed::manifest::Manifest;
 use serde::{Deserialize, Serialize};
 
 use crate::node::NodeError;
-pub use arguments::{Arguments, NODE_IP, follow_labels, set_arguments};
+pub use arguments::{Arguments, FormerArguments, NODE_IP, follow_labels, set_arguments};
 pub(crate) use arguments::{flags_with, set_argument};
 use memory::Memory;
 pub use patches::{PatchFiles, Phase, keep_patches, show_former_patches};

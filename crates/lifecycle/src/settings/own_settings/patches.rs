@@ -80,6 +80,11 @@ pub fn show_former_patches(context: Context<'_>) -> Result<(), NodeError> {
     Ok(write(context.host, &former_patches_directory(), &former)?)
 }
 
+/// Returns the patches that this node has from the cluster file.
+pub(super) fn observe_patches(context: Context<'_>) -> Result<PatchFiles, NodeError> {
+    Ok(in_force(context, &Memory::load(context.host)?)?)
+}
+
 /// Removes the patches that [`show_former_patches`] saved.
 pub(super) fn hide_former(host: &dyn Host) -> Result<(), HostError> {
     host.remove_tree(&former_patches_directory(), KeepTop::Remove)

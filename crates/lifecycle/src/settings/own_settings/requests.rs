@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::arguments::{follow_labels, set_arguments};
-use super::patches::show_former_patches;
+use super::arguments::{FormerArguments, follow_labels, set_arguments};
+use super::patches::{PatchFiles, observe_patches, show_former_patches};
 use super::{
     Arguments, BundleChanges, BundleContents, OwnChanges, OwnSettings, Received, compare_own_settings,
     compare_prepared, remember_own_settings,
@@ -65,6 +65,48 @@ impl Request for SetKubeletArguments {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(set_arguments(agent.context, &self.0).await?)
+    }
+}
+
+/// Reads what [`SetKubeletArguments`] would replace.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveKubeletArguments(pub Arguments);
+
+impl Request for ObserveKubeletArguments {
+    type Answer = FormerArguments;
+    const NAME: &str = "former/arguments";
+    const DOING: &str = "reading the arguments of the kubelet";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(FormerArguments::observe(agent.context.host, &self.0)?)
+    }
+}
+
+/// Gives the kubelet its former arguments.
+#[derive(Serialize, Deserialize)]
+pub struct RestoreKubeletArguments(pub FormerArguments);
+
+impl Request for RestoreKubeletArguments {
+    type Answer = ();
+    const NAME: &str = "restore/arguments";
+    const DOING: &str = "rolling back the arguments of the kubelet";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(self.0.restore(agent.context).await?)
+    }
+}
+
+/// Reads the patches that the node has from the cluster file.
+#[derive(Serialize, Deserialize)]
+pub struct ObservePatches;
+
+impl Request for ObservePatches {
+    type Answer = PatchFiles;
+    const NAME: &str = "former/patches";
+    const DOING: &str = "reading the patches of the node";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(observe_patches(agent.context)?)
     }
 }
 

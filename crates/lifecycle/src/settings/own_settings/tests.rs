@@ -80,6 +80,20 @@ fn arguments_that_the_file_has_never_named_stay() {
 }
 
 #[test]
+fn former_arguments_include_those_of_others_and_are_restored_without_a_needless_restart() {
+    let wanted = with_arguments(&[("max-pods", "1"), ("v", "4")]);
+    Testbed::new(node("--max-pods=110")).run(async |context| {
+        let former = FormerArguments::observe(context.host, &wanted.arguments).unwrap();
+        let expected = serde_json::json!({ "values": { "max-pods": ["110"], "v": [] }, "of_file": [] });
+        assert_eq!(serde_json::to_value(&former).unwrap(), expected);
+        // A step that fails early has only recorded the names.
+        remember_own_settings(context, Received::All(wanted.clone())).await.unwrap();
+        former.restore(context).await.unwrap();
+        assert_eq!(compare_own_settings(context, &OwnSettings::default()).await.unwrap().arguments, []);
+    });
+}
+
+#[test]
 fn no_changed_argument_shows_a_secret() {
     for (text, secret) in planted().into_iter().filter(|(text, secret)| !text.starts_with(secret)) {
         // The kubelet's arguments are on one line, so skip texts that cannot be written there unchanged.

@@ -10,6 +10,7 @@ mod names;
 mod owned;
 mod pod_range;
 pub mod requests;
+mod rollback;
 
 use std::collections::BTreeSet;
 
@@ -18,7 +19,7 @@ use cluster::api::internal::{InitConfiguration, Timeouts};
 use cluster::api::{
     StoredComponent, StoredConfiguration, Warning, WarningCode, render_cluster_configuration,
 };
-use cluster::kube::{ApiError, ObjectPath};
+use cluster::kube::{ApiError, Client, ObjectPath};
 use kubeadm::Context;
 use kubeadm::config::load;
 use kubeadm::config::load::LoadError;
@@ -38,6 +39,7 @@ pub use cluster_fields::{ClusterFields, NETWORK, cluster_fields, remember_fields
 pub use kube_proxy::TrialState;
 use merge::merge;
 pub use pod_range::PodRange;
+pub use rollback::FormerSharedSettings;
 
 const CLUSTER: &str = "ClusterConfiguration";
 const KUBELET: &str = "KubeletConfiguration";
@@ -178,10 +180,7 @@ pub async fn announce_settings(
         }
         // No run visits a Windows node, so its mark would stay forever.
         if is_concerned(edits, is_control_plane(&node)) && !is_windows(&node) {
-            let of_kubelet = edits.iter().filter(|edit| edit.place == KUBELET);
-            let fields = of_kubelet.filter_map(|edit| edit.field.as_deref()?.split(['.', '[']).next());
-            let fields: BTreeSet<&str> = fields.chain(changed_kubelet_fields(&node)).collect();
-            concerned.push((name, Vec::from_iter(["old"].into_iter().chain(fields)).join(" ")));
+            concerned.push((name, mark_for(edits, &node)));
         }
     };
     client.scan(&path, None, visit).await.map_err(failed)?;
@@ -194,11 +193,25 @@ pub async fn announce_settings(
     }
     memory.pending = edits.iter().filter(|edit| edit.place == KUBE_PROXY).map(|edit| json!(edit)).collect();
     memory.write(&client).await?;
-    for (name, value) in concerned {
-        let mark = json!({ "metadata": { "annotations": { ANNOTATION: value } } });
-        client.patch_strategic(&path.clone().named(&name), &mark).await.map_err(failed)?;
+    for (name, mark) in concerned {
+        set_mark(&client, &name, Some(&mark)).await?;
     }
     Ok(())
+}
+
+/// The mark of a node that needs these changes, in addition to those that its present mark names.
+fn mark_for(edits: &[Edit], node: &Value) -> String {
+    let of_kubelet = edits.iter().filter(|edit| edit.place == KUBELET);
+    let fields = of_kubelet.filter_map(|edit| edit.field.as_deref()?.split(['.', '[']).next());
+    let fields: BTreeSet<&str> = fields.chain(changed_kubelet_fields(node)).collect();
+    Vec::from_iter(["old"].into_iter().chain(fields)).join(" ")
+}
+
+/// Sets the mark of a node or, for `None`, removes it.
+async fn set_mark(client: &Client, node: &str, mark: Option<&str>) -> Result<(), NodeError> {
+    let path = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).map_err(failed)?;
+    let patch = json!({ "metadata": { "annotations": { ANNOTATION: mark } } });
+    client.patch_strategic(&path.named(node), &patch).await.map(drop).map_err(failed)
 }
 
 /// Records the file's documents as applied. Call this once the cluster has the settings.
@@ -217,10 +230,7 @@ pub async fn has_older_manifests(context: Context<'_>, node: &str) -> Result<boo
 
 /// Removes the mark from a node that has applied the changes.
 pub async fn settings_followed(context: Context<'_>, node: &str) -> Result<(), NodeError> {
-    let client = administrator(context, None).await?;
-    let path = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).map_err(failed)?;
-    let mark = json!({ "metadata": { "annotations": { ANNOTATION: null } } });
-    client.patch_strategic(&path.named(node), &mark).await.map(drop).map_err(failed)
+    set_mark(&administrator(context, None).await?, node, None).await
 }
 
 /// Whether the changes require work on a node. kube-proxy's DaemonSet rolls out its own changes.

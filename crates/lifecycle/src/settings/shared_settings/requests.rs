@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::cluster_fields::{ClusterFields, cluster_fields, remember_fields};
 use super::kube_proxy::{TrialState, configure, end_trial, observe_trial, require_kernels, start_trial};
 use super::names::follow_names;
+use super::rollback::{self, FormerSharedSettings};
 use super::{
     SettingChanges, announce_settings, compare_settings, failed, has_older_manifests, remember_settings,
     settings_followed,
@@ -53,6 +54,34 @@ impl Request for AnnounceSettings {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(announce_settings(agent.context, &self.wanted, &self.edits).await?)
+    }
+}
+
+/// Reads the cluster's settings, and the objects that these stubs name. The answer is `None` if they could not be restored.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveSettings(pub Vec<Value>);
+
+impl Request for ObserveSettings {
+    type Answer = Option<FormerSharedSettings>;
+    const NAME: &str = "former/settings";
+    const DOING: &str = COMPARING;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(rollback::observe(agent.context, &self.0).await?)
+    }
+}
+
+/// Restores these settings, and marks the nodes that have applied others since. The answer has the objects that had changed.
+#[derive(Serialize, Deserialize)]
+pub struct RestoreSettings(pub FormerSharedSettings);
+
+impl Request for RestoreSettings {
+    type Answer = Vec<Value>;
+    const NAME: &str = "restore/settings";
+    const DOING: &str = "rolling back the settings of its cluster";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(rollback::roll_back(agent.context, self.0).await?)
     }
 }
 

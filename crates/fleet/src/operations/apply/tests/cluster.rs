@@ -145,6 +145,15 @@ impl Cluster {
             "etcdMembers" | "confirm" | "backupKey" => Value::Null,
             "backupBefore" => json!(lifecycle::backup::BackupBefore::default()),
             "olderManifests" => json!(false),
+            "former/patches" => json!({}),
+            "former/marks" => {
+                let node = &self.nodes[argument["node"].as_str().unwrap()];
+                json!({ "node": node.name, "labels": {}, "taints": {}, "applied": node.applied })
+            }
+            "former/settings" => json!({
+                "objects": [], "marks": {}, "documents": [], "pending": [], "manifests": {},
+                "stored": { "settings": self.settings, "remembered": self.remembered_documents },
+            }),
             "clusterUid" => json!(CLUSTER_UID),
             "tryFiles" => json!(self.verdict),
             "settings" => json!(self.compare(&argument["wanted"])),
@@ -208,6 +217,14 @@ impl Cluster {
             "remember" => self.remembered_documents = argument["wanted"].clone(),
             "rememberFields" => self.remembered_fields = from_value(argument["fields"].clone()).unwrap(),
             "announce" => self.nodes.values_mut().for_each(|node| node.has_old_settings = true),
+            "restore/settings" => {
+                self.settings = from_value(argument["stored"]["settings"].clone()).unwrap();
+                self.remembered_documents = argument["stored"]["remembered"].clone();
+                for (name, node) in &mut self.nodes {
+                    node.has_old_settings = self.machines[name].settings != self.settings;
+                }
+                return json!([]);
+            }
             "followed" => self.node(argument["node"].as_str().unwrap()).has_old_settings = false,
             "uncordon" => self.node(argument["node"].as_str().unwrap()).is_cordoned_by_us = false,
             "mark" => {
