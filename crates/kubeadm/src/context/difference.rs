@@ -345,6 +345,10 @@ pub enum Difference {
     /// - kubewright: `upgrade plan` and `upgrade apply` first check what would stop the upgrade or break afterwards
     /// - why: nothing has changed yet
     ChecksBeforeUpgrade,
+    /// - kubeadm: leaves the rollout of kube-proxy to its controller
+    /// - kubewright: replaces the Pods on the running nodes itself, if lost nodes hold up the controller
+    /// - why: one lost node would keep kube-proxy old on all others
+    PassesLostNodes,
     /// - kubeadm: `upgrade plan VERSION` calls that version the latest of the cluster's series
     /// - kubewright: it prints only the version
     /// - why: the version may be neither the latest nor of that series

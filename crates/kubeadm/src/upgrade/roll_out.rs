@@ -1,10 +1,15 @@
-//! Sets how many nodes get the new kube-proxy at once.
+//! Sets how many nodes get the new kube-proxy at once, and takes it past lost nodes.
 //!
 //! DIFFERS: kubeadm updates one node at a time, which takes more than an hour for a thousand nodes.
 
+use cluster::artifacts::addons::kube_proxy::KUBE_PROXY;
+use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::kube::{Client, ObjectPath};
 use serde_json::{Value, json};
 
+use crate::actions::cluster::stalled_rollout::finish_rollout;
 use crate::control_plane::artifacts::MadeObject;
+use crate::{Context, Event};
 
 /// Up to this many nodes, 10% is one node at a time, which is the default.
 const FEW: usize = 10;
@@ -20,6 +25,25 @@ pub(super) fn size(addon: &mut [MadeObject], nodes: usize) {
             strategy.entry("rollingUpdate").or_insert_with(|| json!({ "maxUnavailable": "10%" }));
         }
     }
+}
+
+/// Gives the running nodes the new kube-proxy, if lost nodes hold up its controller. The upgrade is complete, so a failure is a warning.
+pub(super) async fn pass_lost_nodes(context: Context<'_>, client: &Client) {
+    let finish = async || {
+        finish_rollout(
+            client,
+            &ObjectPath::collection("apps/v1", "DaemonSet", KUBE_SYSTEM)?.named(KUBE_PROXY),
+        )
+        .await
+    };
+    let reason = match finish().await {
+        Ok(true) => return,
+        Ok(false) => "its rollout gets no further, and the cluster has lost nodes".into(),
+        Err(error) => error.cause(),
+    };
+    context.tell(Event::warning(format!(
+        "some nodes may keep the old kube-proxy: {reason}; see: kubectl --namespace kube-system get pods --selector k8s-app=kube-proxy --output wide"
+    )));
 }
 
 #[cfg(test)]

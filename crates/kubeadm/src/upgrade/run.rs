@@ -355,7 +355,12 @@ impl<'a> Upgrade<'a> {
             record_failure(record, step, source)?;
         }
         decided?;
-        carry_out(executor, &rest, record).await
+        carry_out(executor, &rest, record).await?;
+        let upgrades_proxy = |step| waiting_addons::upgrades_addon(step) && step.phase == "addon/kube-proxy";
+        if self.context.does(Difference::PassesLostNodes) && rest.steps.iter().any(upgrades_proxy) {
+            roll_out::pass_lost_nodes(self.context, &self.client).await;
+        }
+        Ok(())
     }
 
     async fn put_off_addons(

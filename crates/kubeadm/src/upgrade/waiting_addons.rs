@@ -68,7 +68,7 @@ fn own_version(host: &dyn Observe) -> Result<String, ChangeError> {
 }
 
 /// The step of an addon that is disabled or removed only says so.
-fn upgrades_addon(step: &Step<Change>) -> bool {
+pub(super) fn upgrades_addon(step: &Step<Change>) -> bool {
     step.phase.starts_with("addon/") && step.changes.iter().any(|change| change.touch().is_some())
 }
 

@@ -3,7 +3,9 @@
 //! The controller counts the Pod on a lost node against `maxUnavailable`, which is 1 by default. No kubelet ends that Pod, so the
 //! controller updates no other node until the lost one is back.
 
-use cluster::kube::{ApiError, Client, ObjectPath};
+use std::time::Duration;
+
+use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use serde_json::Value;
 
 use crate::observed::node_object::{condition, controller, is_ready};
@@ -12,6 +14,9 @@ use crate::observed::node_object::{condition, controller, is_ready};
 const TEMPLATE_GENERATION: &str = "deprecated.daemonset.template.generation";
 /// The label of a Pod that says from which of these templates it was created.
 const POD_GENERATION: &str = "pod-template-generation";
+
+/// The timeout for replacing one Pod. The controller manager may just have restarted, and the node may have to pull the image.
+const POD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A Pod of the DaemonSet.
 struct DaemonPod {
@@ -27,11 +32,49 @@ pub async fn continue_rollout(client: &Client, daemon_set: &Value) -> Result<(),
     if !is_rolling(daemon_set) {
         return Ok(());
     }
+    let pods = daemon_pods(client, daemon_set, &lost_nodes(client).await?).await?;
+    match next_pod(daemon_set, &pods) {
+        Some(pod) => client.delete(&pods_path(daemon_set)?.named(&pod.name)).await.map(drop),
+        None => Ok(()),
+    }
+}
+
+/// If the cluster has lost nodes, continues the update until no other node has an outdated Pod. Returns `false` if it gets no further.
+pub async fn finish_rollout(client: &Client, path: &ObjectPath) -> Result<bool, ApiError> {
+    let lost_nodes = lost_nodes(client).await?;
+    if lost_nodes.is_empty() {
+        return Ok(true);
+    }
+    let (mut poll, mut deadline, mut fewest) = (Poll::patient(), Deadline::after(POD_TIMEOUT), usize::MAX);
+    while let Some(daemon_set) = client.find(path).await?.filter(has_rolling_updates) {
+        let pods = daemon_pods(client, &daemon_set, &lost_nodes).await?;
+        match pods.iter().filter(|pod| pod.is_outdated && !pod.is_on_lost_node).count() {
+            0 => break,
+            outdated if outdated < fewest => (deadline, fewest) = (Deadline::after(POD_TIMEOUT), outdated),
+            _ => {}
+        }
+        continue_rollout(client, &daemon_set).await?;
+        if !poll.pause(deadline).await {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// The names of the nodes whose kubelet does not report.
+async fn lost_nodes(client: &Client) -> Result<Vec<Value>, ApiError> {
     let lost = |node: Value| {
         let is_lost = condition(&node, "Ready").is_some_and(|ready| ready["status"] == "Unknown");
         is_lost.then(|| node["metadata"]["name"].clone())
     };
-    let lost_nodes = client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, lost).await?;
+    client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, lost).await
+}
+
+async fn daemon_pods(
+    client: &Client,
+    daemon_set: &Value,
+    lost_nodes: &[Value],
+) -> Result<Vec<DaemonPod>, ApiError> {
     let metadata = &daemon_set["metadata"];
     let generation = &metadata["annotations"][TEMPLATE_GENERATION];
     let summary = |pod: Value| {
@@ -43,12 +86,15 @@ pub async fn continue_rollout(client: &Client, daemon_set: &Value) -> Result<(),
             is_outdated: generation.is_string() && pod["metadata"]["labels"][POD_GENERATION] != *generation,
         })
     };
-    let path = ObjectPath::collection("v1", "Pod", metadata["namespace"].as_str().unwrap_or_default())?;
-    let pods = client.summarize(&path, None, summary).await?;
-    match next_pod(daemon_set, &pods) {
-        Some(pod) => client.delete(&path.named(&pod.name)).await.map(drop),
-        None => Ok(()),
-    }
+    client.summarize(&pods_path(daemon_set)?, None, summary).await
+}
+
+fn pods_path(daemon_set: &Value) -> Result<ObjectPath, ApiError> {
+    Ok(ObjectPath::collection("v1", "Pod", daemon_set["metadata"]["namespace"].as_str().unwrap_or_default())?)
+}
+
+fn has_rolling_updates(daemon_set: &Value) -> bool {
+    daemon_set["spec"]["updateStrategy"]["type"] == "RollingUpdate"
 }
 
 fn count(daemon_set: &Value, field: &str) -> u64 {
@@ -56,7 +102,7 @@ fn count(daemon_set: &Value, field: &str) -> u64 {
 }
 
 fn is_rolling(daemon_set: &Value) -> bool {
-    daemon_set["spec"]["updateStrategy"]["type"] == "RollingUpdate"
+    has_rolling_updates(daemon_set)
         && daemon_set["metadata"]["generation"] == daemon_set["status"]["observedGeneration"]
         && count(daemon_set, "updatedNumberScheduled") < count(daemon_set, "desiredNumberScheduled")
 }
