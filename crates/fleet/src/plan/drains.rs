@@ -86,7 +86,8 @@ impl Plan {
         if self.steps.iter().any(|step| opens_node(step.action)) {
             after_joins = &drained - &hosts_with(Action::drains_for_a_while);
         }
-        PlannedDrains { drained, leaving, after_joins, losses: file.drain.losses() }
+        let (losses, timeout) = (file.drain.losses(), file.drain.timeout_or_default());
+        PlannedDrains { drained, leaving, after_joins, losses, timeout }
     }
 
     /// Add-ons change before working nodes leave, and that may remove the Pod or the budget that is in the way.
@@ -162,11 +163,7 @@ fn remedy_for_budget(concern: &Concern) -> Option<String> {
             "keep only one, for example: kubectl -n {namespace} delete poddisruptionbudget {}",
             names.get(1..)?.join(" ")
         )),
-        Concern::ExhaustedBudget { .. }
-        | Concern::NoOtherNode
-        | Concern::LocalVolume
-        | Concern::Unmanaged
-        | Concern::EmptyDir => None,
+        _ => None,
     }
 }
 

@@ -8,12 +8,12 @@ use crate::render::document::Document;
 use crate::render::table;
 
 /// The notes for findings.
-const NOTES: [(DrainEffect, &str); 5] = [
+const NOTES: [(DrainEffect, &str); 6] = [
     (DrainEffect::Blocks, "these Pods block a drain, so this plan cannot run"),
     (DrainEffect::Loses, "this data and these Pods are lost"),
     (
         DrainEffect::MayBlock,
-        "these Pods may block a drain: it waits for a budget, but fails at once rather than lose a Pod or its data; \
+        "these Pods may block a drain: it waits for a budget or a shutdown, but fails at once rather than lose a Pod or its data; \
          an upgrade or a patch then tries that node again after the others",
     ),
     (
@@ -21,6 +21,10 @@ const NOTES: [(DrainEffect, &str); 5] = [
         "these Pods stay on the only node; a reboot can destroy a Pod without a controller, and an emptyDir volume in memory",
     ),
     (DrainEffect::Interrupts, "evicted Pods stay down until their node is back, or another can take them"),
+    (
+        DrainEffect::Lingers,
+        "no drain waits for these Pods once they have ended, but a StatefulSet starts no successor while they stay",
+    ),
 ];
 const HELP_FOR_VOLUMES: &str =
     "  help: Pods that need such a volume stay Pending; copy or move its data first\n";
@@ -71,6 +75,7 @@ pub(super) fn document(outlook: &DrainOutlook) -> Document {
             DrainEffect::MayBlock => "may-block",
             DrainEffect::Stays => "stays",
             DrainEffect::Interrupts => "interrupts",
+            DrainEffect::Lingers => "lingers",
         };
         let cause = match finding.concern {
             Concern::LocalVolume => "local-volume",
@@ -81,6 +86,9 @@ pub(super) fn document(outlook: &DrainOutlook) -> Document {
             Concern::NoOtherNode => "no-other-node",
             Concern::Unmanaged => "unmanaged",
             Concern::EmptyDir => "empty-dir",
+            Concern::Finalizer => "finalizer",
+            Concern::LongShutdown => "long-shutdown",
+            Concern::JobNotRetried => "job-not-retried",
         };
         Document::Object(vec![
             ("host", optional(&finding.node)),

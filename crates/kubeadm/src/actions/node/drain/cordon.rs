@@ -3,7 +3,7 @@
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use serde_json::{Value, json};
 
-use super::node_path;
+use super::{API_TIMEOUT, node_path};
 use crate::Reporter;
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
@@ -28,15 +28,37 @@ pub async fn reopen(
     Ok(())
 }
 
+/// Uncordons a node, if Kubewright cordoned it for this reason. Returns whether the node stays cordoned.
+pub async fn reopen_after(client: &Client, name: &str, reason: &str) -> Result<bool, ChangeError> {
+    let path = node_path(name)?;
+    let open = async |client: &Client| {
+        let node = client.get(&path).await?;
+        if closed_for(&node) != Some(reason) {
+            return Ok(is_closed(&node));
+        }
+        client.patch_strategic(&path, &opening()).await.map(|_| false)
+    };
+    let is_closed =
+        client.persist(Deadline::after(API_TIMEOUT), Poll::shared(), ApiError::is_final, open).await;
+    is_closed.map_err(ChangeError::api(format!("cannot uncordon node {name}")))
+}
+
 async fn open(client: &Client, path: &ObjectPath) -> Result<bool, ApiError> {
     if closed_for(&client.get(path).await?).is_none() {
         return Ok(false);
     }
-    let patch = json!({
-        "metadata": { "annotations": { CLOSED_FOR: null } },
-        "spec": { "unschedulable": null },
-    });
-    client.patch_strategic(path, &patch).await.map(|_| true)
+    client.patch_strategic(path, &opening()).await.map(|_| true)
+}
+
+fn opening() -> Value {
+    json!({ "metadata": { "annotations": { CLOSED_FOR: null } }, "spec": { "unschedulable": null } })
+}
+
+/// Records another reason on a node that Kubewright has cordoned.
+pub(super) async fn change_reason(client: &Client, name: &str, reason: &str) -> Result<(), ChangeError> {
+    let patch = json!({ "metadata": { "annotations": { CLOSED_FOR: reason } } });
+    let patched = client.patch_strategic(&node_path(name)?, &patch).await;
+    patched.map(drop).map_err(ChangeError::api(format!("cannot annotate node {name}")))
 }
 
 /// Cordons a node. With a `reason`, Kubewright may uncordon it later. Returns `false` if somebody else had cordoned it already.
@@ -79,7 +101,7 @@ pub fn closed_for(node: &Value) -> Option<&str> {
     (is_closed(node) && is_ours).then_some(reason)
 }
 
-fn is_closed(node: &Value) -> bool {
+pub(super) fn is_closed(node: &Value) -> bool {
     node["spec"]["unschedulable"] == true
 }
 
@@ -87,7 +109,6 @@ fn is_closed(node: &Value) -> bool {
 mod tests {
     use cluster::kube::Connection;
 
-    use super::super::API_TIMEOUT;
     use super::*;
     use crate::testbed::Testbed;
     use crate::testbed::api::Api;

@@ -72,9 +72,14 @@ async fn request_eviction(
             let budget = e.disruption_budget().unwrap_or_default();
             Ok(Some(format!("{} {budget}", e.cause()).trim_end().to_owned()))
         }
-        Err(e) if !e.is_final() && !e.is_forbidden() && !e.is_unauthorized() => Ok(Some(e.cause())),
+        Err(e) if is_transient(&e) => Ok(Some(e.cause())),
         Err(e) => Err(ChangeError::api(format!("Pod {namespace}/{name} cannot be evicted"))(e)),
     }
+}
+
+/// Whether a later attempt may succeed without anybody's help.
+pub(super) fn is_transient(error: &ApiError) -> bool {
+    !error.is_final() && !error.is_forbidden() && !error.is_unauthorized()
 }
 
 #[cfg(test)]

@@ -60,7 +60,12 @@ pub(super) fn is_ending(pod: &Value) -> bool {
 
 /// Whether the Pod is being deleted, or has run to its end.
 pub(super) fn is_over(pod: &Value) -> bool {
-    is_ending(pod) || matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed"))
+    is_ending(pod) || has_ended(pod)
+}
+
+/// Whether all containers of the Pod have ended for good. Such a Pod blocks no drain, whatever keeps its object.
+pub(super) fn has_ended(pod: &Value) -> bool {
+    matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed"))
 }
 
 pub(super) fn fate(pod: &Value, losses: Losses) -> Fate {

@@ -1,12 +1,14 @@
 //! Foresees the drains of a whole run: what would block them, and what they would lose. Changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use cluster::kube::{ApiError, Client, ObjectPath};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::aftermath::{JobPods, of_finalizers, of_shutdown};
 use super::budgets::Budgets;
 use super::fate::{Fate, Loss, Losses, fate, is_over, losses_of};
 use super::local_volumes::MountedClaims;
@@ -28,6 +30,8 @@ pub struct PlannedDrains {
     pub after_joins: BTreeSet<String>,
     /// What the user allows the drains to destroy.
     pub losses: Losses,
+    /// How long each drain waits.
+    pub timeout: Duration,
 }
 
 /// What the drains would meet, if they began now.
@@ -66,6 +70,8 @@ pub enum DrainEffect {
     Stays,
     /// The run continues, and Pods are down meanwhile.
     Interrupts,
+    /// The run continues, and the ended Pod stays in the cluster, where it keeps a StatefulSet from starting its successor.
+    Lingers,
 }
 
 /// The cause of a finding.
@@ -87,6 +93,12 @@ pub enum Concern {
     Unmanaged,
     /// A Pod has an `emptyDir` volume.
     EmptyDir,
+    /// A Pod has a finalizer.
+    Finalizer,
+    /// The grace period of a Pod is longer than the timeout of the drain.
+    LongShutdown,
+    /// The eviction of a Pod fails its Job for good.
+    JobNotRetried,
 }
 
 /// Reads the Nodes, budgets, Pods and volumes of the cluster once, page by page.
@@ -115,7 +127,8 @@ pub async fn foresee(client: &Client, planned: &PlannedDrains) -> Result<DrainFo
     // The only node keeps the Pods that cannot be evicted. If it leaves, another has joined before its drain.
     if nodes == 1 && leaving.is_empty() {
         for finding in &mut forecast.findings {
-            if matches!(finding.effect, DrainEffect::Blocks | DrainEffect::MayBlock) {
+            let is_evicted = finding.concern == Concern::LongShutdown;
+            if matches!(finding.effect, DrainEffect::Blocks | DrainEffect::MayBlock) && !is_evicted {
                 finding.effect = DrainEffect::Stays;
             }
         }
@@ -141,7 +154,7 @@ async fn of_pods(
     let mut budgets = Budgets::default();
     let path = ObjectPath::collection("policy/v1", "PodDisruptionBudget", "")?;
     client.scan(&path, None, |budget| budgets.add(&budget)).await?;
-    let (mut findings, mut guarded) = (Vec::new(), Vec::new());
+    let (mut findings, mut guarded, mut of_jobs) = (Vec::new(), Vec::new(), JobPods::default());
     let mut stranded: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let note_pod = |pod: Value| {
         mounted.add(&pod, &planned.leaving);
@@ -152,6 +165,12 @@ async fn of_pods(
             return;
         }
         findings.extend(losses_of(&pod).iter().filter_map(|loss| of_loss(&pod, node, loss, planned.losses)));
+        if let Some(node) = node.filter(|_| fate == Fate::Goes) {
+            findings.extend(of_finalizers(&pod, node));
+            // The drain of a node that is down waits for no shutdown.
+            findings.extend(of_shutdown(&pod, node, planned.timeout).filter(|_| !down.contains(node)));
+            of_jobs.add(&pod, node);
+        }
         if let Some(node) = node.filter(|_| is_ready(&pod) && !is_over(&pod)) {
             let place = places.of(&pod, node, planned);
             if place != Place::Open {
@@ -162,6 +181,7 @@ async fn of_pods(
         guarded.extend(node.zip(summary).map(|(node, summary)| (node.to_owned(), name_of(&pod), summary)));
     };
     client.scan(&ObjectPath::collection("v1", "Pod", "")?, None, note_pod).await?;
+    findings.extend(of_jobs.findings(client).await?);
     findings.extend(stranded.into_iter().filter_map(|(node, pods)| of_stranded(node, &pods)));
     for (node, pod, summary) in guarded {
         let Some((concern, is_lasting)) = budgets.obstacle(&summary, &node) else { continue };
@@ -188,7 +208,13 @@ async fn of_pods(
                     "Pod {pod} has the PodDisruptionBudget {name}, which requires Pods that no other node can take"
                 )
             }
-            Concern::NoOtherNode | Concern::LocalVolume | Concern::Unmanaged | Concern::EmptyDir => continue,
+            Concern::NoOtherNode
+            | Concern::LocalVolume
+            | Concern::Unmanaged
+            | Concern::EmptyDir
+            | Concern::Finalizer
+            | Concern::LongShutdown
+            | Concern::JobNotRetried => continue,
         };
         findings.push(DrainFinding { effect, concern, node: Some(node), message });
     }
@@ -252,7 +278,7 @@ fn of_volume(
 mod tests {
     use serde_json::json;
 
-    use super::DrainEffect::{Blocks, Interrupts, Loses, MayBlock, Stays};
+    use super::DrainEffect::{Blocks, Interrupts, Lingers, Loses, MayBlock, Stays};
     use super::*;
     use crate::testbed::Testbed;
     use crate::testbed::api::Api;
@@ -293,12 +319,19 @@ mod tests {
             if *status == "Tainted" { with(node, "spec", "taints", taints) } else { node }
         };
         let nodes = Vec::from_iter(nodes.iter().enumerate().map(node));
-        let lists =
-            [("/nodes", json!(nodes)), ("/pods", json!(pods)), ("/poddisruptionbudgets", json!(budgets))];
+        let jobs = json!([{ "metadata": { "uid": "c" }, "spec": { "backoffLimit": 0 } }]);
+        let lists = [
+            ("/jobs", jobs),
+            ("/nodes", json!(nodes)),
+            ("/pods", json!(pods)),
+            ("/poddisruptionbudgets", json!(budgets)),
+        ];
         let api = Api::start(move |request| {
             (200, json!({ "items": lists.iter().find(|(path, _)| request.contains(path)).unwrap().1 }))
         });
-        let planned = PlannedDrains { drained: ["w0".to_owned()].into(), losses, ..PlannedDrains::default() };
+        let timeout = Duration::from_secs(600);
+        let planned =
+            PlannedDrains { drained: ["w0".to_owned()].into(), losses, timeout, ..PlannedDrains::default() };
         let (forecast, _) =
             Testbed::new(FakeHost::ready()).run(async |_| foresee(&api.client().await, &planned).await);
         forecast.unwrap().findings.iter().map(|finding| finding.effect).collect()
@@ -326,6 +359,21 @@ mod tests {
             effects(&["True"], &[&with_data("")], &[budget("b", 1, 1, 0)], data),
             [Loses, Stays, Stays, Interrupts]
         );
+    }
+
+    #[test]
+    fn what_follows_an_accepted_eviction_is_named() {
+        let of = |pod: &Value| effects(TWO_NODES, &[pod], &[], Losses::default());
+        let held = |name| with(pod("ReplicaSet"), "metadata", "finalizers", json!([name]));
+        assert_eq!(of(&held("example.com/keep")), [Lingers]);
+        assert_eq!(of(&held("batch.kubernetes.io/job-tracking")), []);
+        let slow = |seconds| with(pod("ReplicaSet"), "spec", "terminationGracePeriodSeconds", json!(seconds));
+        assert_eq!([of(&slow(600)), of(&slow(601))], [vec![], vec![MayBlock]]);
+        assert_eq!(effects(&["True"], &[&slow(601)], &[], Losses::default()), [MayBlock, Interrupts]);
+        assert_eq!(effects(&["Unknown", "True"], &[&slow(601)], &[], Losses::default()), []);
+        assert_eq!(of(&with(slow(601), "metadata", "deletionTimestamp", json!("2020-01-01T00:00:00Z"))), []);
+        assert_eq!(of(&pod("Job")), [Loses]);
+        assert_eq!(of(&with(pod("Job"), "status", "phase", json!("Succeeded"))), []);
     }
 
     #[test]

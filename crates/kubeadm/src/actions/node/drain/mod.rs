@@ -6,6 +6,7 @@
 //! A drain never deletes a Pod by force. If the kubelet is dead, evicted Pods stay in the cluster as terminating, so no StatefulSet
 //! starts a successor beside containers that still run. They leave when the kubelet returns, or when the Node is deleted.
 
+mod aftermath;
 mod budgets;
 mod cordon;
 mod eviction;
@@ -15,6 +16,7 @@ pub mod leftovers;
 mod local_volumes;
 mod places;
 mod readiness;
+mod rounds;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,27 +24,36 @@ use std::time::Duration;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use serde_json::Value;
 
-pub use cordon::{close, closed_for, reopen};
+pub use cordon::{close, closed_for, reopen, reopen_after};
 pub use eviction::check_eviction;
 pub use fate::Losses;
 pub use readiness::is_down;
 pub(crate) use readiness::wait_until_ready;
+pub use rounds::{DrainState, RemainingPod, RunningDrain};
 
-use self::eviction::{Targets, evict};
-use self::fate::{Fate, fate, is_ending};
+use self::fate::{Fate, fate};
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 use crate::context::event::node::NodeNotice;
-use crate::observed::node_object::is_ready;
 use crate::{Context, Event, Reporter};
 
 /// How long the API server may be unavailable before the first change.
 const API_TIMEOUT: Duration = Duration::from_secs(30);
-/// A drain leaves no Pod behind before this time has passed, because a kubelet that has just started needs it to report.
-const KUBELET_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The reason of a drain that the `cluster` commands run. If it fails, they uncordon the node.
+/// The reason of a drain that the `cluster` commands run. If it does not complete, they uncordon the node.
 pub const TEMPORARY: &str = "drain";
+/// The reason of a node whose drain a `cluster` command has completed. The operation that follows on the host evicts nothing,
+/// because it may outlive that command.
+pub const DRAINED: &str = "drained";
+
+/// Who has set the options of a drain. Its advice names them as the user has written them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DrainCaller {
+    /// The flags of a command on a node.
+    Command,
+    /// The field `drain` of a cluster file.
+    ClusterFile,
+}
 
 /// The options of a drain.
 #[derive(Clone, Debug)]
@@ -59,17 +70,32 @@ pub struct Drain {
 
 /// Fails if an eviction would destroy something that is not allowed. Changes nothing.
 pub async fn check(client: &Client, wanted: &Drain, reporter: &dyn Reporter) -> Result<(), ChangeError> {
+    check_losses(client, wanted, DrainCaller::Command, reporter).await
+}
+
+async fn check_losses(
+    client: &Client,
+    wanted: &Drain,
+    caller: DrainCaller,
+    reporter: &dyn Reporter,
+) -> Result<(), ChangeError> {
     let pods = pods_of(client, &wanted.node, Deadline::after(API_TIMEOUT).told_to(&reporter)).await?;
     let lost = unaccepted_losses(&pods, wanted.losses);
     if lost.is_empty() || is_only_node(client, wanted).await {
         return Ok(());
     }
-    Err(ChangeError::Refused {
-        reason: format!("draining node {} would lose data or Pods: {}", wanted.node, lost.join("; ")),
-            help: "save what you need, then run the command again with --delete-emptydir-data for emptyDir volumes, \
-                   and with --delete-unmanaged for Pods without a controller"
-                .into(),
-    })
+    let help = match caller {
+        DrainCaller::Command => {
+            "save what you need, then run the command again with --delete-emptydir-data for emptyDir volumes, \
+             and with --delete-unmanaged for Pods without a controller"
+        }
+        DrainCaller::ClusterFile => {
+            "save what you need, then set `drain.deleteEmptydirData` in the cluster file for emptyDir volumes, \
+             and `drain.deleteUnmanaged` for Pods without a controller"
+        }
+    };
+    let reason = format!("draining node {} would lose data or Pods: {}", wanted.node, lost.join("; "));
+    Err(ChangeError::Refused { reason, help: help.into() })
 }
 
 fn unaccepted_losses(pods: &[Value], losses: Losses) -> Vec<String> {
@@ -80,95 +106,53 @@ fn unaccepted_losses(pods: &[Value], losses: Losses) -> Vec<String> {
     pods.iter().flat_map(describe).collect()
 }
 
-/// Cordons the node, evicts its Pods, and waits until they are gone. Changes nothing if an eviction would destroy something
-/// that is not allowed.
+/// Cordons the node, evicts its Pods, and waits until their containers have ended. Changes nothing if an eviction would destroy
+/// something that is not allowed.
 pub async fn perform(context: Context<'_>, client: &Client, wanted: &Drain) -> Result<(), ChangeError> {
-    let reporter = context.reporter;
-    let tell = |notice: NodeNotice| reporter.event(&Notice::from(notice).into());
-    let asked = || Deadline::after(API_TIMEOUT).told_to(&reporter);
-    check(client, wanted, reporter).await?;
-    tell(if close(client, &wanted.node, wanted.reason, asked()).await? {
-        NodeNotice::Closed(wanted.node.clone())
-    } else {
-        NodeNotice::ClosedBefore(wanted.node.clone())
-    });
-    let deadline = Deadline::after(wanted.limit).told_to(&reporter);
-    let report_deadline = Deadline::after(KUBELET_REPORT_TIMEOUT.min(wanted.limit / 2));
-    let is_stopped_here = readiness::is_stopped_here(context.host, &wanted.node);
-    let client = &client.until(deadline);
-    let mut poll = Poll::patient();
-    let (mut told, mut targets) = (BTreeMap::new(), Targets::default());
+    if is_drained_for(client, wanted).await {
+        return Ok(());
+    }
+    let mut drain = RunningDrain::new(context, client.clone(), wanted.clone(), DrainCaller::Command);
+    let (mut poll, mut reported) = (Poll::patient(), BTreeMap::new());
     loop {
-        let mut left = Vec::new();
-        let pods = pods_of(client, &wanted.node, deadline).await?;
-        let (going, returned) =
-            targets.choose(pods.iter().filter(|pod| fate(pod, wanted.losses) == Fate::Goes));
-        for pod in going {
-            let name = name_of(pod);
-            let refusal = if is_ending(pod) { None } else { evict(client, pod).await? };
-            let notice = match &refusal {
-                None => NodeNotice::Evicting(name.clone()),
-                Some(reason) => NodeNotice::Blocked { pod: name.clone(), reason: reason.clone() },
-            };
-            if told.insert(name.clone(), refusal.clone()).as_ref() != Some(&refusal) {
-                tell(notice);
+        match drain.round(context).await? {
+            DrainState::Waiting(left) => {
+                for RemainingPod { name, cause, is_evicted, .. } in left {
+                    let notice = if is_evicted {
+                        NodeNotice::Evicting(name.clone())
+                    } else {
+                        NodeNotice::Blocked { pod: name.clone(), reason: cause }
+                    };
+                    if reported.insert(name, notice.clone()).as_ref() != Some(&notice) {
+                        context.tell(Notice::from(notice).into());
+                    }
+                }
             }
-            left.push(RemainingPod { name, refusal, is_ready: is_ready(pod) });
-        }
-        let may_give_up = is_stopped_here || report_deadline.passed();
-        if left.is_empty()
-            || may_give_up && is_waiting_pointless(context, client, wanted, &left, is_stopped_here).await
-        {
-            for pod in returned {
-                let message =
-                    format!("{} has come back although the node is cordoned, so it stays", name_of(pod));
-                reporter.event(&Event::warning(message));
+            // The round has reported its wait.
+            DrainState::Unreachable(_) => {}
+            DrainState::Uncordoned => return Err(uncordoned(&wanted.node)),
+            DrainState::Drained(warnings) => {
+                warnings.into_iter().for_each(|warning| context.tell(Event::warning(warning)));
+                return Ok(());
             }
-            for loss in unaccepted_losses(&pods, wanted.losses) {
-                reporter.event(&Event::warning(format!("{loss}, so it stays on the node")));
-            }
-            return Ok(());
         }
-        if !poll.pause(deadline).await {
-            return Err(stuck(wanted, &left));
-        }
+        poll.pause(Deadline::after(wanted.limit)).await;
     }
 }
 
-/// A Pod that has yet to leave the node.
-struct RemainingPod {
-    name: String,
-    /// Why the API server refuses the eviction; `None` if the Pod is evicted.
-    refusal: Option<String>,
-    is_ready: bool,
+/// Whether the drain is part of an operation for which a `cluster` command has drained the node. If that is unknown, it is not.
+async fn is_drained_for(client: &Client, wanted: &Drain) -> bool {
+    let Ok(path) = node_path(&wanted.node) else { return false };
+    wanted.reason.is_some_and(|reason| reason != TEMPORARY)
+        && client.get(&path).await.is_ok_and(|node| closed_for(&node) == Some(DRAINED))
 }
 
-/// Whether none of the Pods can ever leave. If so, warns of them.
-async fn is_waiting_pointless(
-    context: Context<'_>,
-    client: &Client,
-    wanted: &Drain,
-    left: &[RemainingPod],
-    is_stopped_here: bool,
-) -> bool {
-    let node = &wanted.node;
-    let names = || left.iter().map(|pod| pod.name.as_str()).collect::<Vec<_>>().join(", ");
-    // A budget may refuse even the eviction of a Pod that is not ready, which serves nobody. A ready Pod keeps its protection.
-    let serves_nobody = |pod: &RemainingPod| pod.refusal.is_none() || !pod.is_ready;
-    let message = if left.iter().all(serves_nobody)
-        && (is_stopped_here || readiness::is_reported_down(client, node).await)
-    {
-        format!(
-            "the kubelet of {node} does not work, so the drain does not wait for these Pods, whose containers may still run: {}",
-            names()
-        )
-    } else if left.iter().all(|pod| pod.refusal.is_some()) && is_only_node(client, wanted).await {
-        format!("the cluster has no other node, so these Pods stay on {node}: {}", names())
-    } else {
-        return false;
-    };
-    context.tell(Event::warning(message));
-    true
+/// The error of a drain that has ended as [`DrainState::Uncordoned`].
+pub fn uncordoned(node: &str) -> ChangeError {
+    ChangeError::Refused {
+        reason: format!("somebody has uncordoned node {node}, so its drain has ended"),
+        help: "if the node is to be drained after all, run the command again".into(),
+    }
 }
 
 /// Whether the node returns to service, and is the only one. No Pod can move then, so those that cannot be evicted stay.
@@ -176,28 +160,6 @@ async fn is_waiting_pointless(
 async fn is_only_node(client: &Client, wanted: &Drain) -> bool {
     let Ok(nodes) = ObjectPath::collection("v1", "Node", "") else { return false };
     wanted.reason.is_some() && client.count(&nodes).await.is_ok_and(|count| count == 1)
-}
-
-fn stuck(wanted: &Drain, left: &[RemainingPod]) -> ChangeError {
-    let line = |pod: &RemainingPod| {
-        format!("{}: {}", pod.name, pod.refusal.as_deref().unwrap_or("evicted, but still running"))
-    };
-    let lines: Vec<String> = left.iter().map(line).collect();
-    ChangeError::Refused {
-        reason: format!(
-            "timed out while draining node {}; these Pods are still there: {}",
-            wanted.node,
-            lines.join("; ")
-        ),
-        help: if wanted.reason == Some(TEMPORARY) {
-            "find out what blocks them, and run the command again; if they only need more time, set a longer --timeout".into()
-        } else {
-            format!(
-                "find out what blocks them, and run the command again; to give up: kubectl uncordon {}",
-                wanted.node
-            )
-        },
-    }
 }
 
 fn node_path(node: &str) -> Result<ObjectPath, ChangeError> {

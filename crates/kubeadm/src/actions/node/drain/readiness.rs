@@ -19,12 +19,6 @@ pub fn is_down(node: &Value) -> bool {
     condition(node, "Ready").is_some_and(|ready| ready["status"] != "True")
 }
 
-/// Like [`is_down`]. If the Node cannot be read, its kubelet may work.
-pub(super) async fn is_reported_down(client: &Client, node: &str) -> bool {
-    let Ok(path) = node_path(node) else { return false };
-    client.get(&path).await.is_ok_and(|node| is_down(&node))
-}
-
 /// Whether this host is the node, and its kubelet's service is stopped. The cluster needs a minute to notice that.
 pub(super) fn is_stopped_here(host: &dyn Observe, node: &str) -> bool {
     service::is_active(host, KUBELET).is_ok_and(|is_active| !is_active)

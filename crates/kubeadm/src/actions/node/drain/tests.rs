@@ -18,7 +18,7 @@ fn empty(answers: Vec<(u16, Value)>, trouble: (u16, Value), limit: Duration) -> 
                 evictions.fetch_add(1, Ordering::SeqCst);
                 answers[done].clone()
             }
-            _ if !request.contains("/pods") => (200, json!({ "metadata": {} })),
+            _ if !request.contains("/pods") => (200, json!({ "spec": { "unschedulable": true } })),
             _ if lists.fetch_add(1, Ordering::SeqCst) == 1 => trouble.clone(),
             _ if done == answers.len() => (200, json!({ "items": [] })),
             _ => {
@@ -83,7 +83,7 @@ impl StuckPod {
     /// Returns the warnings of a drain that has passed.
     fn drain(self, reason: Option<&'static str>) -> Option<String> {
         let ready = |status| json!({ "conditions": [{ "type": "Ready", "status": status }] });
-        let node = json!({ "metadata": {}, "status": ready(self.node_status) });
+        let node = json!({ "spec": { "unschedulable": true }, "status": ready(self.node_status) });
         let owner = json!([{ "kind": "StatefulSet", "controller": true }]);
         let volumes = Vec::from_iter(self.has_empty_dir.then(|| json!({ "name": "v", "emptyDir": {} })));
         let pod = json!({
@@ -130,11 +130,109 @@ fn the_only_node_keeps_the_pods_that_cannot_be_evicted_if_it_returns() {
 }
 
 #[test]
-fn nobody_is_advised_to_uncordon_what_the_cluster_command_uncordons() {
-    let advice = |reason| {
+fn the_advice_after_a_timeout_fits_the_caller() {
+    let advice = |reason, caller| {
         let wanted = Drain { node: "w1".into(), reason, losses: Losses::default(), limit: Duration::ZERO };
-        let ChangeError::Refused { help, .. } = stuck(&wanted, &[]) else { panic!() };
-        (help.contains("--timeout"), help.contains("uncordon"))
+        let ChangeError::Refused { help, .. } = rounds::timed_out(&wanted, caller, &[]) else { panic!() };
+        ["--timeout", "uncordon", "drain.timeout"].map(|words| help.contains(words))
     };
-    assert_eq!([advice(Some(TEMPORARY)), advice(None)], [(true, false), (false, true)]);
+    assert_eq!(advice(Some(TEMPORARY), DrainCaller::Command), [true, false, false]);
+    assert_eq!(advice(None, DrainCaller::Command), [false, true, false]);
+    assert_eq!(advice(Some(TEMPORARY), DrainCaller::ClusterFile), [false, false, true]);
+}
+
+/// A Node that Kubewright has cordoned for this reason.
+fn cordoned_for(reason: &str) -> Value {
+    let fields = json!({
+        "f:metadata": { "f:annotations": { "f:kubewright.dev/closed-for": {} } },
+        "f:spec": { "f:unschedulable": {} },
+    });
+    let annotations = json!({ "kubewright.dev/closed-for": reason });
+    json!({
+        "metadata": { "annotations": annotations, "managedFields": [{ "fieldsV1": fields }] },
+        "spec": { "unschedulable": true },
+    })
+}
+
+/// A Pod that has been deleted, and that a finalizer holds.
+fn held_pod(phase: &str) -> Value {
+    let metadata = json!({
+        "name": "p", "namespace": "n", "finalizers": ["example.com/keep"],
+        "deletionTimestamp": "2027-01-01T01:00:00Z", "deletionGracePeriodSeconds": 3600,
+    });
+    json!({ "metadata": metadata, "status": { "phase": phase } })
+}
+
+fn running_pod() -> Value {
+    let owners = json!([{ "kind": "ReplicaSet", "controller": true }]);
+    json!({ "metadata": { "name": "p", "namespace": "n", "ownerReferences": owners } })
+}
+
+/// An API server whose node `a` and its Pod never change.
+fn unchanging(node: Value, pod: Value) -> Api {
+    Api::start(move |request| {
+        (200, if request.contains("/pods") { json!({ "items": [pod] }) } else { node.clone() })
+    })
+}
+
+fn count(api: &Api, method: &str) -> usize {
+    api.requests().iter().filter(|request| request.starts_with(method)).count()
+}
+
+fn drain_of_a(reason: Option<&'static str>) -> Drain {
+    Drain { node: "a".into(), reason, losses: Losses::default(), limit: Duration::ZERO }
+}
+
+/// Returns the warnings of a drain that has passed, or its error.
+fn outcome(api: &Api, reason: Option<&'static str>) -> Result<Vec<String>, String> {
+    let testbed = Testbed::new(FakeHost::ready());
+    let (drained, _) =
+        testbed.run(async |context| perform(context, &api.client().await, &drain_of_a(reason)).await);
+    drained.map(|()| testbed.warnings()).map_err(|error| error.to_string())
+}
+
+#[test]
+fn a_drain_waits_for_containers_but_not_for_finalizers() {
+    let of = |phase| outcome(&unchanging(cordoned_for(TEMPORARY), held_pod(phase)), Some(TEMPORARY));
+    assert!(of("Failed").unwrap()[0].contains("until the finalizer example.com/keep is removed"));
+    assert!(
+        of("Running").unwrap_err().contains("grace period of 1h0m0s, which ends at 2027-01-01T01:00:00Z")
+    );
+}
+
+#[test]
+fn nothing_is_evicted_from_a_node_that_somebody_has_uncordoned() {
+    let api = unchanging(json!({ "spec": {} }), running_pod());
+    assert!(outcome(&api, None).unwrap_err().contains("somebody has uncordoned node a"));
+    assert_eq!(count(&api, "POST"), 0);
+}
+
+#[test]
+fn an_operation_evicts_nothing_after_the_drain_of_a_cluster_command() {
+    let evictions = |closed_for, reason| {
+        let api = unchanging(cordoned_for(closed_for), running_pod());
+        (outcome(&api, reason).is_ok(), count(&api, "POST"))
+    };
+    assert_eq!(evictions(DRAINED, Some("upgrade")), (true, 0));
+    assert_eq!(evictions(TEMPORARY, Some("upgrade")), (false, 1));
+    assert_eq!(evictions(DRAINED, Some(TEMPORARY)), (false, 1));
+    assert_eq!(evictions(DRAINED, None), (false, 1));
+}
+
+#[test]
+fn an_abandoned_drain_undoes_only_its_own_cordon() {
+    let abandon = |node: Value| {
+        let api = unchanging(node, running_pod());
+        let (stays_cordoned, _) = Testbed::new(FakeHost::ready()).run(async |context| {
+            let wanted = drain_of_a(Some(TEMPORARY));
+            RunningDrain::new(context, api.client().await, wanted, DrainCaller::ClusterFile).abandon().await
+        });
+        (stays_cordoned.unwrap(), count(&api, "PATCH"))
+    };
+    assert_eq!(abandon(cordoned_for(TEMPORARY)), (false, 1));
+    for node in
+        [cordoned_for(DRAINED), cordoned_for("failed-check"), json!({ "spec": { "unschedulable": true } })]
+    {
+        assert_eq!(abandon(node), (true, 0));
+    }
 }
