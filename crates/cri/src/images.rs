@@ -57,7 +57,8 @@ impl Runtime {
         attempts(PULL_ATTEMPTS, async || self.pull_once(reference).await).await
     }
 
-    async fn pull_once(&self, reference: &str) -> Result<String, Error> {
+    /// Like [`Self::pull_image`], with a single attempt.
+    pub async fn pull_once(&self, reference: &str) -> Result<String, Error> {
         let _mutation = Mutation::begin("pull", reference);
         let call = Call::PullImage(reference.into());
         let request = v1::PullImageRequest { image: spec(reference) };

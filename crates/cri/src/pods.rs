@@ -169,6 +169,16 @@ impl Runtime {
         Ok(process.and_then(|process| u32::try_from(process).ok()).filter(|process| *process != 0))
     }
 
+    /// Runs a command in a container, and returns its exit status. The runtime kills the command after the timeout.
+    pub async fn execute(&self, id: &str, command: &[String], timeout: Duration) -> Result<i32, Error> {
+        let seconds = i64::try_from(timeout.as_secs()).unwrap_or(i64::MAX);
+        let request = v1::ExecSyncRequest { container_id: id.into(), cmd: command.into(), timeout: seconds };
+        let limit = self.limits.call.saturating_add(timeout);
+        Ok(limited((Call::Exec(id.into()), limit), &self.runtime, Client::exec_sync, request)
+            .await?
+            .exit_code)
+    }
+
     /// Stops a container, and kills it after the grace period.
     pub async fn stop_container(&self, id: &str, grace: Duration) -> Result<(), Error> {
         let timeout = i64::try_from(grace.as_secs()).unwrap_or(i64::MAX);

@@ -174,6 +174,19 @@ impl Status {
         self.conditions.iter().find(|condition| condition.name == RUNTIME_READY && !condition.holds)
     }
 
+    /// The cgroup driver of the default runtime, if the configuration shows it (containerd 1).
+    pub fn cgroup_driver(&self) -> Option<CgroupDriver> {
+        let config: serde_json::Value = serde_json::from_str(self.info.get("config")?).ok()?;
+        let runtime =
+            &config["containerd"]["runtimes"][config["containerd"]["defaultRuntimeName"].as_str()?];
+        let is_systemd = runtime["options"]["SystemdCgroup"] == true;
+        (runtime["runtimeType"] == "io.containerd.runc.v2").then_some(if is_systemd {
+            CgroupDriver::Systemd
+        } else {
+            CgroupDriver::Cgroupfs
+        })
+    }
+
     /// The sandbox image, if the runtime reports it (containerd 1, cri-dockerd).
     pub fn sandbox_image(&self) -> Option<String> {
         let config: serde_json::Value = serde_json::from_str(self.info.get("config")?).ok()?;
