@@ -130,7 +130,7 @@ impl<'a> NodeCheck<'a> {
         Ok(report
             .iter()
             .filter(|(_, outcome)| counts(outcome))
-            .map(|(function, outcome)| (function, outcome.clone()))
+            .map(|(function, outcome)| (function.clone(), outcome.clone()))
             .collect())
     }
 }

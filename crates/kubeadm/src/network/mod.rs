@@ -45,6 +45,7 @@ pub use enforcement::UnenforcedPolicies;
 pub use error::NetworkError;
 pub use known::CHOICES;
 pub(crate) use namespaces::namespaces;
+pub use placement::DaemonPlacement;
 pub(crate) use placement::{Placement, placement};
 pub use policies::NetworkPolicies;
 pub use ranges::choose as choose_range;

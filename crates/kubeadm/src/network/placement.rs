@@ -4,6 +4,8 @@
 
 use serde_json::Value;
 
+use crate::observed::node_object::tolerates;
+
 const ARCHITECTURE: &str = "kubernetes.io/arch";
 /// The architectures for which Kubernetes is published.
 const ARCHITECTURES: [&str; 6] = ["amd64", "arm", "arm64", "ppc64le", "riscv64", "s390x"];
@@ -15,6 +17,31 @@ pub(crate) enum Placement {
     /// The node is excluded only because of its architecture.
     OtherArchitecture,
     NotMeant,
+}
+
+/// What the controller of a DaemonSet does on a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DaemonPlacement {
+    /// It starts a Pod.
+    Starts,
+    /// A taint keeps new Pods away, but one that runs may stay.
+    MayStay,
+    /// The DaemonSet does not select the node.
+    Elsewhere,
+}
+
+impl DaemonPlacement {
+    /// For a DaemonSet whose Pods have this spec.
+    pub fn of(pod: &Value, node: &Value) -> Self {
+        let is_for_another = pod.get("nodeName").is_some_and(|name| *name != node["metadata"]["name"]);
+        if is_for_another || placement(pod, node) != Placement::Meant {
+            Self::Elsewhere
+        } else if tolerates(pod, node) {
+            Self::Starts
+        } else {
+            Self::MayStay
+        }
+    }
 }
 
 /// Whether Pods with this spec run on the node.

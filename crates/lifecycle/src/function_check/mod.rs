@@ -1,17 +1,28 @@
-//! The check of function: tries what users need of a node, whether or not anything is known to be wrong with it.
+//! The check of function, whose report is the one verdict on a node. It tries what users need of the node, whether or not anything is
+//! known to be wrong with it.
 //!
-//! Without a Pod it changes nothing. It compares the node's Pod network with its Node, connects to the Service `kubernetes`, and asks cluster
-//! DNS for that Service's name. With a Pod it also starts one on the node, and reaches a new Service by name from that Pod's network namespace.
+//! Without a Pod it changes nothing. It reads the state of the Node, its DaemonSets and its etcd member, and what the next boot would bring.
+//! It connects to the Service `kubernetes`, and asks cluster DNS for that Service's name. With a Pod it also starts one on the node, reaches a
+//! new Service by name from that Pod's network namespace, and sends the readiness probes of the DaemonSets.
 //!
 //! An attempt has two halves. [`targets`] needs the API server, and [`probes`] needs the node. So a `cluster` command can run them on two
 //! hosts ([`requests`]), and a worker needs no credentials. A [`FunctionCheck`] says how long attempts are repeated.
 
 mod api_service;
+mod cgroup_driver;
+mod daemon_sets;
 mod dns;
+mod function;
+mod image_pulls;
+pub(crate) mod next_start;
+mod obstacles;
 pub(crate) mod pod_range;
 mod probes;
+mod quorum;
+mod readiness;
 mod report;
 pub mod requests;
+mod resources;
 mod targets;
 mod trial_pod;
 mod unchecked_nodes;
@@ -26,7 +37,10 @@ use host::Observe;
 
 pub use api_service::API_SERVICE_PORT;
 pub(crate) use api_service::{delete_api_service, ensure_api_service};
-pub use report::{Function, FunctionFindings, FunctionOutcome, FunctionReport};
+pub use function::Function;
+use function::FunctionWeight;
+pub use obstacles::{NodeInterruption, NodeObstacle};
+pub use report::{FunctionFindings, FunctionOutcome, FunctionReport};
 pub use targets::FunctionTargets;
 pub use trial_pod::TrialPod;
 pub use unchecked_nodes::UNCHECKED_ANNOTATION;
@@ -62,7 +76,7 @@ pub struct FunctionCheck<'a> {
 }
 
 impl<'a> FunctionCheck<'a> {
-    /// Begins the check of a node as it is. Only failures are tried again.
+    /// Begins the check of a node as it is. Only failures of Pods, Services and DNS are tried again.
     pub fn as_it_is(timeout: Duration) -> Self {
         Self { start: Instant::now(), timeout, extension: Duration::ZERO, before: None }
     }
@@ -76,26 +90,31 @@ impl<'a> FunctionCheck<'a> {
     pub fn awaited(&mut self, report: &FunctionReport) -> Option<String> {
         // A drain may have evicted a webhook's only Pod, which can start only after the uncordon. Until then, no Pod may be admitted.
         let has_worked =
-            self.before.and_then(|it| it.outcome(Function::Webhooks)) == Some(&FunctionOutcome::Works);
-        if has_worked && matches!(report.outcome(Function::Webhooks), Some(FunctionOutcome::Fails(_))) {
+            self.before.and_then(|it| it.outcome(&Function::Webhooks)) == Some(&FunctionOutcome::Works);
+        if has_worked && matches!(report.outcome(&Function::Webhooks), Some(FunctionOutcome::Fails(_))) {
             self.extension = self.start.elapsed().min(RECOVERY_TIMEOUT.saturating_sub(self.timeout));
         }
-        let is_awaited = |(function, outcome): &(Function, &FunctionOutcome)| {
-            self.elapsed() < self.timeout_of(*function, outcome)
+        let is_awaited = |(function, outcome): &(&Function, &FunctionOutcome)| {
+            self.elapsed() < self.timeout_of(function, outcome)
         };
         report.iter().find(is_awaited).and_then(|(function, outcome)| outcome.sentence(function))
     }
 
-    fn timeout_of(&self, function: Function, outcome: &FunctionOutcome) -> Duration {
+    fn timeout_of(&self, function: &Function, outcome: &FunctionOutcome) -> Duration {
         use FunctionOutcome::{Fails, MayBeDenied, NotTried, Unknown, Works};
-        let timeout = match (outcome, self.before.and_then(|before| before.outcome(function))) {
-            (Works | NotTried(_), _) => Duration::ZERO,
-            (Unknown(_), _) if self.before.is_none() => Duration::ZERO,
-            (_, Some(Works)) => self.timeout,
-            (MayBeDenied(_), _) => DENIED_TIMEOUT,
-            (_, Some(Fails(_) | MayBeDenied(_))) => STEADY_TIMEOUT,
-            (_, Some(before)) if before == outcome => STEADY_TIMEOUT,
-            _ => self.timeout,
+        use FunctionWeight::{Informative, Kept, Latent, Required};
+        let is_past_unknown = self.before == Some(&FunctionReport::default());
+        let timeout = match (function.weight(), outcome, self.before.and_then(|it| it.outcome(function))) {
+            (Latent | Informative, ..) | (_, Works | NotTried(_), _) => Duration::ZERO,
+            // A Pod that is being rolled out may have to pull its image.
+            (Kept, Unknown(_), Some(Works)) => return self.timeout.max(RECOVERY_TIMEOUT),
+            (_, _, Some(Works)) => self.timeout,
+            (Kept, Fails(_), _) if is_past_unknown => STEADY_TIMEOUT,
+            (Kept, ..) | (Required, _, Some(Fails(_) | MayBeDenied(_))) => Duration::ZERO,
+            (Required, Unknown(_), _) if self.before.is_none() => Duration::ZERO,
+            (Required, MayBeDenied(_), _) => DENIED_TIMEOUT,
+            (Required, _, Some(before)) if before == outcome => Duration::ZERO,
+            (Required, ..) => self.timeout,
         };
         timeout.min(self.timeout)
     }

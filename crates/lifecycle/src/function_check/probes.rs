@@ -1,18 +1,21 @@
 //! The half of an attempt that runs on the node: it sends probes from the node and from the Pod.
 
+use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
-use cri::{Limits, Runtime};
+use cri::{Detail, Failure, Limits, Runtime};
 use host::probe::{Probe, ProbeError, ProbeOrigin};
 use host::{Diagnostic, Observe};
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 
 use super::FunctionOutcome::{self, Fails, MayBeDenied, NotTried, Unknown, Works};
+use super::daemon_sets::NodeDaemon;
+use super::readiness::http_failure;
 use super::targets::{FunctionTargets, PolicyOfSystem};
 use super::trial_pod::RunningPod;
-use super::{API_SERVICE_PORT, Function, FunctionReport, dns, pod_range};
+use super::{API_SERVICE_PORT, Function, FunctionReport, cgroup_driver, dns, next_start, pod_range, quorum};
 
 /// Long enough for TCP to repeat a lost packet once.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -31,10 +34,93 @@ struct Prober<'a> {
 
 /// Tries each function once.
 pub(super) async fn send_all(host: &dyn Observe, targets: &FunctionTargets) -> FunctionReport {
+    let kubelet = KubeletSettings::observe(host);
+    let runtime = connect(host, &kubelet).await;
+    let mut outcomes = vec![(Function::NodeReady, check_node(host, targets, &kubelet, &runtime).await)];
+    if targets.is_unchecked {
+        outcomes.push((Function::Checked, Fails("that check has failed, or its run has not ended".into())));
+    }
+    outcomes.extend(cgroup_driver::check(host, runtime.as_ref().ok(), &kubelet).await);
+    outcomes.extend(quorum::observe(host).await);
+    outcomes.extend(next_start::observe(host, &kubelet));
+    for daemon in &targets.daemons {
+        outcomes.extend(check_daemon(host, runtime.as_ref().ok(), daemon, targets.pod.is_some()).await);
+    }
+    outcomes.extend(check_network(host, targets, &kubelet, &runtime).await);
+    outcomes.into_iter().collect()
+}
+
+pub(super) async fn connect(host: &dyn Observe, kubelet: &KubeletSettings) -> Result<Runtime, cri::Error> {
+    Runtime::connect(&kubelet.cri_socket(host), Limits::default()).await
+}
+
+/// A Node stays `Ready` for up to a minute after its kubelet or runtime has failed, so both are asked. Slowness is no failure.
+async fn check_node(
+    host: &dyn Observe,
+    targets: &FunctionTargets,
+    kubelet: &KubeletSettings,
+    runtime: &Result<Runtime, cri::Error>,
+) -> FunctionOutcome {
+    let of_kubelet = || {
+        let target = SocketAddr::new(kubelet.health_address.parse().ok()?, kubelet.health_port);
+        let request = Some(&b"GET /healthz HTTP/1.0\r\n\r\n"[..]);
+        let probe =
+            Probe { origin: ProbeOrigin::Host, target, datagram: None, request, timeout: PROBE_TIMEOUT };
+        match (target.port() != 0).then(|| host.probe(&probe))? {
+            Ok(reply) => {
+                Some(format!("the health check of its kubelet has the status {}", http_failure(&reply)?))
+            }
+            Err(ProbeError::Rejected(reason)) => {
+                Some(format!("its kubelet does not listen at {target} ({reason})"))
+            }
+            Err(ProbeError::NotSent(_) | ProbeError::TimedOut) => None,
+        }
+    };
+    let of_runtime = match runtime {
+        Ok(runtime) => runtime.status(Detail::Conditions).await.ok().and_then(|status| {
+            let is_needed = |name: &str| [cri::RUNTIME_READY, "NetworkReady"].contains(&name);
+            let unmet = status.conditions.into_iter().find(|it| is_needed(&it.name) && !it.holds)?;
+            Some(format!("its container runtime reports: {}", unmet.message))
+        }),
+        Err(error) => {
+            let is_down =
+                matches!(error.failure, Failure::Dial { kind, .. } if kind != ErrorKind::PermissionDenied);
+            (is_down || error.failure.is_unimplemented())
+                .then(|| "its container runtime does not respond".to_owned())
+        }
+    };
+    targets.unreadiness.clone().or(of_runtime).or_else(of_kubelet).map_or(Works, Fails)
+}
+
+/// A probe may run a command in a container, so only a check that may change something `sends_probes`.
+async fn check_daemon(
+    host: &dyn Observe,
+    runtime: Option<&Runtime>,
+    daemon: &NodeDaemon,
+    sends_probes: bool,
+) -> Vec<(Function, FunctionOutcome)> {
+    let mut readiness = daemon.readiness.clone();
+    for probe in daemon.probes.iter().filter(|_| sends_probes) {
+        if let Some(reason) = probe.failure(host, runtime).await {
+            readiness = Fails(reason);
+            break;
+        }
+    }
+    let currency = daemon.is_current.map(|is_current| {
+        let outcome = if is_current { Works } else { Fails("the rollout has not reached the node".into()) };
+        (Function::CurrentPod(daemon.name.clone()), outcome)
+    });
+    [(Function::DaemonSet(daemon.name.clone()), readiness)].into_iter().chain(currency).collect()
+}
+
+async fn check_network(
+    host: &dyn Observe,
+    targets: &FunctionTargets,
+    kubelet: &KubeletSettings,
+    runtime: &Result<Runtime, cri::Error>,
+) -> Vec<(Function, FunctionOutcome)> {
     let Some(api_service) = targets.api_service else {
-        return [(Function::Service, Fails("the Service kubernetes has no address".into()))]
-            .into_iter()
-            .collect();
+        return vec![(Function::Service, Fails("the Service kubernetes has no address".into()))];
     };
     let policy = match &targets.policy {
         PolicyOfSystem::None => None,
@@ -43,10 +129,9 @@ pub(super) async fn send_all(host: &dyn Observe, targets: &FunctionTargets) -> F
         PolicyOfSystem::Unreadable if matches!(pod_range::flannel_settings(host), Ok(Some(_))) => None,
         PolicyOfSystem::Unreadable => Some("a network policy that these credentials cannot read"),
     };
-    let kubelet = KubeletSettings::observe(host);
     let from_node = Prober { host, origin: ProbeOrigin::Host, policy };
-    let dns = match (&targets.unreadiness, kubelet.cluster_dns.first(), &kubelet.cluster_domain) {
-        (Some(reason), ..) => Unknown(reason.clone()),
+    let dns = match (targets.unready(), kubelet.cluster_dns.first(), &kubelet.cluster_domain) {
+        (Some(outcome), ..) => outcome,
         (None, Some(server), Some(domain)) => {
             from_node.resolve(*server, &format!("kubernetes.default.svc.{domain}"), api_service.ip())
         }
@@ -61,7 +146,7 @@ pub(super) async fn send_all(host: &dyn Observe, targets: &FunctionTargets) -> F
         None => {}
         Some(Err(outcome)) => outcomes.push((Function::PodStart, outcome.clone())),
         Some(Ok(pod)) => {
-            let (service, dns) = match find_process(&kubelet.cri_socket(host), pod).await {
+            let (service, dns) = match find_process(runtime, pod).await {
                 Ok(process) => from_pod(from_node, process, pod),
                 Err(outcome) => (outcome.clone(), outcome),
             };
@@ -73,12 +158,14 @@ pub(super) async fn send_all(host: &dyn Observe, targets: &FunctionTargets) -> F
             ]);
         }
     }
-    outcomes.into_iter().collect()
+    outcomes
 }
 
-async fn find_process(endpoint: &str, pod: &RunningPod) -> Result<u32, FunctionOutcome> {
-    let found =
-        async { Runtime::connect(endpoint, Limits::default()).await?.process_of(&pod.container).await };
+async fn find_process(
+    runtime: &Result<Runtime, cri::Error>,
+    pod: &RunningPod,
+) -> Result<u32, FunctionOutcome> {
+    let found = async { runtime.clone()?.process_of(&pod.container).await };
     let process = found.await.map_err(|e| Unknown(Diagnostic::of(&e).one_line()))?;
     process.ok_or_else(|| NotTried("the container runtime does not report the Pod's process".into()))
 }

@@ -1,52 +1,11 @@
-//! What a check of function has found, and what that means after an operation.
+//! The verdict on a node: what a check of function has found, and what that means after an operation.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::FunctionDepth;
-
-/// Something that users need of a node, in the order in which to investigate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Function {
-    /// The node's Pod network hands out the addresses of its Node.
-    PodRange,
-    /// The node reaches a Service at its cluster address.
-    Service,
-    /// Cluster DNS resolves a name for the node.
-    Dns,
-    /// The admission webhooks for Pods respond.
-    Webhooks,
-    /// A new Pod starts on the node.
-    PodStart,
-    /// That Pod reaches a new Service.
-    PodService,
-    /// That Pod resolves the name of the new Service.
-    PodDns,
-    /// The API server reads that Pod's log.
-    PodLog,
-}
-
-impl Function {
-    /// The clause that is true if the function works, and the one that is true if it fails.
-    fn clauses(self) -> (&'static str, &'static str) {
-        match self {
-            Self::PodRange => ("the Pod network fits the Node", "the Pod network does not fit the Node"),
-            Self::Service => ("the node reaches Services", "the node does not reach Services"),
-            Self::Dns => ("cluster DNS resolves names", "cluster DNS does not resolve names"),
-            Self::Webhooks => ("admission webhooks respond", "the API server fails to admit Pods"),
-            Self::PodStart => ("a new Pod starts", "a new Pod does not start"),
-            Self::PodService => ("a Pod reaches a new Service", "a Pod does not reach a new Service"),
-            Self::PodDns => ("a Pod finds a Service by name", "a Pod does not find a Service by name"),
-            Self::PodLog => ("`kubectl logs` works", "`kubectl logs` does not work"),
-        }
-    }
-
-    /// Says that the function fails.
-    pub fn failure(self) -> &'static str {
-        self.clauses().1
-    }
-}
+use super::function::FunctionWeight;
+use super::{Function, FunctionDepth};
 
 /// The result of trying one function. Each text is the evidence or the reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,8 +22,8 @@ pub enum FunctionOutcome {
 
 impl FunctionOutcome {
     /// The outcome in words, with the reason after a colon; `None` if the function works.
-    pub fn sentence(&self, function: Function) -> Option<String> {
-        let (working, failing) = function.clauses();
+    pub fn sentence(&self, function: &Function) -> Option<String> {
+        let (working, failing) = (function.success(), function.failure());
         match self {
             Self::Works => None,
             Self::Fails(reason) | Self::MayBeDenied(reason) => Some(format!("{failing}: {reason}")),
@@ -79,7 +38,8 @@ impl FunctionOutcome {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FunctionReport(BTreeMap<Function, FunctionOutcome>);
 
-/// What an operation says about a node at its end. Both lists are empty only if everything was tried, and works.
+/// What an operation says about a node at its end. Both lists are empty only if Pods, Services and DNS were tried and work, and
+/// nothing else has got worse.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FunctionFindings {
     /// What does not work, unless it did not work before either.
@@ -105,24 +65,38 @@ impl FunctionReport {
         functions.map(|function| (function, outcome.clone())).collect()
     }
 
-    /// Only the functions that work.
+    /// Only the functions that work, and that can be expected of a similar node too.
     pub fn working(&self) -> Self {
-        self.iter()
-            .filter(|(_, outcome)| **outcome == FunctionOutcome::Works)
-            .map(|(it, _)| (it, FunctionOutcome::Works))
-            .collect()
+        let is_general =
+            |it: &&Function| matches!(it.weight(), FunctionWeight::Required | FunctionWeight::Kept);
+        self.successes().filter(is_general).map(|it| (it.clone(), FunctionOutcome::Works)).collect()
+    }
+
+    pub(super) fn successes(&self) -> impl Iterator<Item = &Function> {
+        self.iter().filter(|(_, outcome)| **outcome == FunctionOutcome::Works).map(|(function, _)| function)
+    }
+
+    /// The functions that fail, each with a sentence that has the evidence.
+    pub fn failures(&self) -> impl Iterator<Item = (&Function, String)> {
+        let failing = self.iter().filter(|(_, outcome)| matches!(outcome, FunctionOutcome::Fails(_)));
+        failing.filter_map(|(function, outcome)| Some((function, outcome.sentence(function)?)))
+    }
+
+    /// The first [vital](Function::is_vital) function that fails.
+    pub fn first_fault(&self) -> Option<&Function> {
+        self.failures().map(|(function, _)| function).find(|function| function.is_vital())
     }
 
     /// Whether a new Pod has started.
     pub fn has_started_pod(&self) -> bool {
-        self.outcome(Function::PodStart) == Some(&FunctionOutcome::Works)
+        self.outcome(&Function::PodStart) == Some(&FunctionOutcome::Works)
     }
 
     /// Why the start of a Pod could not be tried, unless that has been so before.
     pub fn new_obstacle(&self, before: &Self) -> Option<String> {
         let outcome =
-            self.outcome(Function::PodStart).filter(|it| matches!(it, FunctionOutcome::Unknown(_)))?;
-        outcome.sentence(Function::PodStart).filter(|_| before.outcome(Function::PodStart) != Some(outcome))
+            self.outcome(&Function::PodStart).filter(|it| matches!(it, FunctionOutcome::Unknown(_)))?;
+        outcome.sentence(&Function::PodStart).filter(|_| before.outcome(&Function::PodStart) != Some(outcome))
     }
 
     /// Adds the outcomes of `other` for the functions that this report lacks.
@@ -131,23 +105,23 @@ impl FunctionReport {
     }
 
     /// The functions with their outcomes, in the order in which to investigate.
-    pub fn iter(&self) -> impl Iterator<Item = (Function, &FunctionOutcome)> {
-        self.0.iter().map(|(function, outcome)| (*function, outcome))
+    pub fn iter(&self) -> impl Iterator<Item = (&Function, &FunctionOutcome)> {
+        self.0.iter()
     }
 
-    pub(super) fn outcome(&self, function: Function) -> Option<&FunctionOutcome> {
-        self.0.get(&function)
+    pub(crate) fn outcome(&self, function: &Function) -> Option<&FunctionOutcome> {
+        self.0.get(function)
     }
 
-    /// Lists what is neither known to work nor to fail, as `whether ...: REASON`. Functions with the same reason share a line.
+    /// Lists what of Pods, Services and DNS is neither known to work nor to fail, as `whether ...: REASON`. Functions with the same reason share a line.
     pub fn unseen(&self) -> Vec<String> {
-        let mut by_reason: Vec<(&String, Vec<&str>)> = Vec::new();
-        for (function, outcome) in self.iter() {
+        let mut by_reason: Vec<(&String, Vec<String>)> = Vec::new();
+        for (function, outcome) in self.iter().filter(|(it, _)| it.weight() == FunctionWeight::Required) {
             use FunctionOutcome::{MayBeDenied, NotTried, Unknown};
             let (MayBeDenied(reason) | Unknown(reason) | NotTried(reason)) = outcome else { continue };
             match by_reason.iter_mut().find(|(known, _)| *known == reason) {
-                Some((_, clauses)) => clauses.push(function.clauses().0),
-                None => by_reason.push((reason, vec![function.clauses().0])),
+                Some((_, clauses)) => clauses.push(function.success()),
+                None => by_reason.push((reason, vec![function.success()])),
             }
         }
         by_reason
@@ -162,18 +136,33 @@ impl FunctionReport {
         let (mut findings, mut doubts) = (FunctionFindings::default(), Self::default());
         for (function, outcome) in self.iter() {
             let Some(sentence) = outcome.sentence(function) else { continue };
-            match (outcome, before.outcome(function)) {
+            let former = before.outcome(function);
+            if function.weight() != FunctionWeight::Required {
+                match (function.weight(), outcome, former) {
+                    (FunctionWeight::Informative, ..) => {}
+                    (_, Fails(_) | Unknown(_), Some(Works)) => findings.errors.push(sentence),
+                    (_, _, Some(Works)) => findings.warnings.push(sentence),
+                    (_, Fails(_), None)
+                        if matches!(function, Function::DaemonSet(_) | Function::CgroupDriver) =>
+                    {
+                        findings.warnings.push(sentence);
+                    }
+                    _ => {}
+                }
+                continue;
+            }
+            match (outcome, former) {
                 (Fails(_), Some(Fails(_) | MayBeDenied(_))) => {
                     findings.warnings.push(format!("as before, {sentence}"))
                 }
                 // Some networks lose only the node's own datagrams, which matters just for Pods on the host's network.
                 (Fails(_), None | Some(Unknown(_)))
-                    if function == Function::Dns && self.outcome(Function::PodDns) == Some(&Works) =>
+                    if *function == Function::Dns && self.outcome(&Function::PodDns) == Some(&Works) =>
                 {
                     findings.warnings.push(format!("for Pods on the host's network, {sentence}"));
                 }
                 (Fails(_), _) | (MayBeDenied(_) | Unknown(_), Some(Works)) => findings.errors.push(sentence),
-                _ => _ = doubts.0.insert(function, outcome.clone()),
+                _ => _ = doubts.0.insert(function.clone(), outcome.clone()),
             }
         }
         findings.warnings.extend(doubts.unseen().iter().map(|line| format!("it was not seen {line}")));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FunctionReport, FunctionTargets, TrialPod, probes, unasked, unchecked_nodes};
+use super::{FunctionReport, FunctionTargets, TrialPod, image_pulls, probes, unasked, unchecked_nodes};
 use crate::node::administrator;
 use crate::protocol::{Agent, Refusal, Request, SHORT_TIMEOUT};
 
@@ -44,6 +44,36 @@ impl Request for ObserveFunctionTargets {
         let client = administrator(agent.context, None).await?;
         let targets = FunctionTargets::observe(&client, &self.node, Some(&self.pod)).await;
         targets.map_err(|e| Refusal { reason: unasked(&e), help: None })
+    }
+}
+
+/// Asks a control-plane node for the targets of all nodes, for a check without a Pod. Changes nothing.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveAllTargets;
+
+impl Request for ObserveAllTargets {
+    type Answer = BTreeMap<String, FunctionTargets>;
+    const NAME: &str = "function/allTargets";
+    const DOING: &str = CHECKING;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let targets = FunctionTargets::observe_all(&administrator(agent.context, None).await?).await;
+        targets.map_err(|e| Refusal { reason: unasked(&e), help: None })
+    }
+}
+
+/// Asks the node whether its container runtime reaches each registry from which it has an image.
+#[derive(Serialize, Deserialize)]
+pub struct ProbeImagePulls;
+
+impl Request for ProbeImagePulls {
+    type Answer = FunctionReport;
+    const NAME: &str = "function/probePulls";
+    const DOING: &str = CHECKING;
+    const TIMEOUT: Duration = SHORT_TIMEOUT;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(image_pulls::probe(agent.context.host).await?)
     }
 }
 

@@ -1,15 +1,18 @@
 //! The half of an attempt that needs the API server: it says what the node is to probe.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use kubeadm::network::{Kubelet, NetworkPolicies};
+use kubeadm::observed::node_object::is_control_plane;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::FunctionOutcome;
-use super::trial_pod::{RunningPod, TrialPod};
+use super::daemon_sets::{DaemonSets, NodeDaemon};
+use super::trial_pod::{PodPlacement, RunningPod, TrialPod};
+use super::{FunctionOutcome, UNCHECKED_ANNOTATION};
 
 /// What a node needs to know of its cluster for one attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,13 +22,19 @@ pub struct FunctionTargets {
     pub(super) api_service: Option<SocketAddr>,
     /// The `podCIDRs` of the Node.
     pub(super) pod_ranges: Vec<String>,
-    /// Why the Node is not `Ready`, as in a cluster without a Pod network.
+    /// The reason why the Node is not `Ready`, as in a cluster without a Pod network.
     pub(super) unreadiness: Option<String>,
     pub(super) policy: PolicyOfSystem,
     /// The Pod, or why it does not run; `None` in a check without one.
     pub(super) pod: Option<Result<RunningPod, FunctionOutcome>>,
     /// Whether the admission webhooks respond; `None` in a check without a Pod.
     pub(super) webhooks: Option<FunctionOutcome>,
+    /// The DaemonSets that should run on the node.
+    #[serde(default)]
+    pub(super) daemons: Vec<NodeDaemon>,
+    /// Whether the node has not passed a check since its last change. A check with a Pod is that check, and ignores this.
+    #[serde(default)]
+    pub(super) is_unchecked: bool,
 }
 
 /// Whether a network policy may apply to cluster DNS, or to the Pod of the check. Both are in `kube-system`.
@@ -40,31 +49,86 @@ pub(super) enum PolicyOfSystem {
 impl FunctionTargets {
     /// Reads the targets for a node, and creates the Pod if it does not exist. Without a Pod, the rights of that node's kubelet are enough.
     pub async fn observe(client: &Client, node: &str, pod: Option<&TrialPod>) -> Result<Self, ApiError> {
+        let shared = SharedTargets::observe(client, Some(node)).await?;
+        let object = client.get(&ObjectPath::collection("v1", "Node", "")?.named(node)).await?;
+        let mut targets = shared.of_node(&object);
+        if let Some(pod) = pod {
+            let placement = if is_control_plane(&object) {
+                PodPlacement::Scheduled(node)
+            } else {
+                PodPlacement::Bound(node)
+            };
+            targets.is_unchecked = false;
+            targets.webhooks = pod.check_webhooks(client, node).await?;
+            targets.pod = Some(match targets.unready() {
+                Some(outcome) => Err(outcome),
+                None => pod.ensure(client, placement).await?,
+            });
+        }
+        Ok(targets)
+    }
+
+    /// Reads the targets of all nodes for a check without a Pod, with the same few lists as for one node.
+    pub(super) async fn observe_all(client: &Client) -> Result<BTreeMap<String, Self>, ApiError> {
+        let shared = SharedTargets::observe(client, None).await?;
+        let named =
+            |node: Value| Some((node["metadata"]["name"].as_str()?.to_owned(), shared.of_node(&node)));
+        Ok(client
+            .summarize(&ObjectPath::collection("v1", "Node", "")?, None, named)
+            .await?
+            .into_iter()
+            .collect())
+    }
+
+    /// The outcome of what cannot be tried on a node that is not `Ready`.
+    pub(super) fn unready(&self) -> Option<FunctionOutcome> {
+        self.unreadiness
+            .as_ref()
+            .map(|reason| FunctionOutcome::Unknown(format!("the node is not Ready: {reason}")))
+    }
+}
+
+/// What is read once, however many nodes are checked.
+struct SharedTargets {
+    api_service: Option<SocketAddr>,
+    policy: PolicyOfSystem,
+    daemon_sets: DaemonSets,
+}
+
+impl SharedTargets {
+    async fn observe(client: &Client, node: Option<&str>) -> Result<Self, ApiError> {
         let service =
             client.get(&ObjectPath::collection("v1", "Service", "default")?.named("kubernetes")).await?;
-        let object = client.get(&ObjectPath::collection("v1", "Node", "")?.named(node)).await?;
-        let ranges = object["spec"]["podCIDRs"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let unreadiness = match Kubelet::of(&object) {
-            Kubelet::Ready => None,
-            Kubelet::NotReady(reason) => Some(format!("the node is not Ready: {reason}")),
-            Kubelet::Lost => Some("the node is not Ready: its kubelet has stopped reporting".into()),
-        };
         let policy = match guarding_policy(client).await {
             Ok(policy) => policy.map_or(PolicyOfSystem::None, PolicyOfSystem::Named),
             Err(e) if e.is_forbidden() => PolicyOfSystem::Unreadable,
             Err(e) => return Err(e),
         };
-        let webhooks = match pod {
-            Some(pod) => pod.check_webhooks(client, node).await?,
-            None => None,
+        Ok(Self {
+            api_service: address_of(&service),
+            policy,
+            daemon_sets: DaemonSets::observe(client, node).await?,
+        })
+    }
+
+    fn of_node(&self, node: &Value) -> FunctionTargets {
+        let ranges = node["spec"]["podCIDRs"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let (unreadiness, daemons) = match Kubelet::of(node) {
+            Kubelet::Ready => (None, self.daemon_sets.on(node)),
+            Kubelet::NotReady(reason) => (Some(reason), self.daemon_sets.on(node)),
+            // Nobody reports the state of its Pods.
+            Kubelet::Lost => (Some("its kubelet has stopped reporting".into()), Vec::new()),
         };
-        let pod = match (pod, &unreadiness) {
-            (None, _) => None,
-            (Some(_), Some(reason)) => Some(Err(FunctionOutcome::Unknown(reason.clone()))),
-            (Some(pod), None) => Some(pod.ensure(client, node).await?),
-        };
-        let pod_ranges = ranges.map(str::to_owned).collect();
-        Ok(Self { api_service: address_of(&service), pod_ranges, unreadiness, policy, pod, webhooks })
+        FunctionTargets {
+            api_service: self.api_service,
+            pod_ranges: ranges.map(str::to_owned).collect(),
+            unreadiness,
+            policy: self.policy.clone(),
+            pod: None,
+            webhooks: None,
+            daemons,
+            is_unchecked: node["metadata"]["annotations"][UNCHECKED_ANNOTATION].is_string(),
+        }
     }
 }
 

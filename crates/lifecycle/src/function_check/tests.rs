@@ -30,6 +30,9 @@ fn cluster(responses: Vec<Response>) -> Api {
         ),
         ("nodes/w1", json!({ "status": { "conditions": [{ "type": "Ready", "status": "True" }] } })),
         (POLICIES, json!({ "items": [] })),
+        ("daemonsets", json!({ "items": [] })),
+        ("spec.nodeName", json!({ "items": [] })),
+        ("limitranges", json!({ "items": [] })),
         ("k8s-app=kube-dns", json!({ "items": [] })),
         ("GET /apis/networking.k8s.io/v1", json!({ "resources": [policy_kind] })),
     ];
@@ -57,10 +60,14 @@ fn working(probe: &Probe<'_>) -> Result<Vec<u8>, ProbeError> {
     Ok(probe.datagram.map(|query| reply_with(query, Some(API_SERVICE))).unwrap_or_default())
 }
 
-/// The outcomes of one attempt without a Pod.
+/// The outcomes for Services and DNS of one attempt without a Pod.
 fn attempt(responses: Vec<Response>, network: Network) -> Vec<FunctionOutcome> {
-    let mut machine = FakeHost::ready();
-    machine.file("/var/lib/kubelet/config.yaml", "clusterDNS: [10.96.0.10]\nclusterDomain: shop.test\n");
+    let (mut machine, directory) = (FakeHost::ready(), tempfile::tempdir().unwrap());
+    let socket = format!("unix://{}/runtime.sock", directory.path().display());
+    machine.file(
+        "/var/lib/kubelet/config.yaml",
+        format!("clusterDNS: [10.96.0.10]\nclusterDomain: shop.test\ncontainerRuntimeEndpoint: {socket}\n"),
+    );
     machine.on_probe = network;
     let api = cluster(responses);
     let check = FunctionCheck::as_it_is(Duration::ZERO);
@@ -69,7 +76,7 @@ fn attempt(responses: Vec<Response>, network: Network) -> Vec<FunctionOutcome> {
     };
     let report = Testbed::new(FakeHost::ready()).run(run).0;
     assert!(api.requests().iter().all(|request| request.starts_with("GET ")));
-    report.iter().map(|(_, outcome)| outcome.clone()).collect()
+    [Function::Service, Function::Dns].iter().filter_map(|it| report.outcome(it).cloned()).collect()
 }
 
 #[test]
@@ -154,7 +161,9 @@ fn the_pod_lives_as_long_as_its_check() {
 
     let api = cluster(vec![("jobs/a", (200, job(90)))]);
     let pod: TrialPod = serde_json::from_value(json!({ "name": "a", "image": { "Ok": "pause" } })).unwrap();
-    let run = async |_: kubeadm::Context<'_>| pod.ensure(&api.client().await, "w1").await.is_ok();
+    let run = async |_: kubeadm::Context<'_>| {
+        pod.ensure(&api.client().await, trial_pod::PodPlacement::Bound("w1")).await.is_ok()
+    };
     Testbed::new(FakeHost::ready()).run(run);
     let requests = api.requests();
     assert!(requests.iter().any(|it| it.starts_with("PATCH ") && it.contains("jobs/a")), "{requests:?}");
@@ -187,8 +196,8 @@ fn an_operation_is_blamed_unless_the_function_failed_before() {
         (Some(&Works), &denied, whole, (1, 0)),
         (Some(&Works), &unknown, whole, (1, 0)),
         (Some(&Works), &not_tried, none, (0, 1)),
-        (Some(&fails), &fails, STEADY_TIMEOUT, (0, 1)),
-        (Some(&unknown), &unknown, STEADY_TIMEOUT, (0, 1)),
+        (Some(&fails), &fails, none, (0, 1)),
+        (Some(&unknown), &unknown, none, (0, 1)),
         (Some(&unknown), &fails, whole, (1, 0)),
         (None, &fails, whole, (1, 0)),
         (None, &denied, DENIED_TIMEOUT, (0, 1)),
@@ -201,10 +210,47 @@ fn an_operation_is_blamed_unless_the_function_failed_before() {
         let findings = report(Some(after)).findings(&former);
         assert_eq!((findings.errors.len(), findings.warnings.len()), expected, "{case}");
         assert_eq!(
-            FunctionCheck::after_change(whole, &former).timeout_of(Function::Dns, after),
+            FunctionCheck::after_change(whole, &former).timeout_of(&Function::Dns, after),
             timeout,
             "{case}"
         );
+    }
+}
+
+#[test]
+fn the_other_parts_of_the_verdict_count_only_if_they_worked_before() {
+    let (fails, starting) = (Fails("x".into()), Unknown("x".into()));
+    let (daemon, registry) = (Function::DaemonSet("a/b".into()), Function::Registry("r".into()));
+    let (none, minute) = (Duration::ZERO, Duration::from_mins(1));
+    // The outcome before and afterwards, how long the check waits, and the numbers of errors and warnings.
+    for (function, before, after, timeout, expected) in [
+        (&daemon, Some(&Works), &fails, minute, (1, 0)),
+        (&daemon, Some(&Works), &starting, RECOVERY_TIMEOUT, (1, 0)),
+        (&daemon, Some(&fails), &fails, none, (0, 0)),
+        (&daemon, Some(&starting), &fails, none, (0, 0)),
+        (&daemon, None, &fails, none, (0, 1)),
+        (&registry, Some(&Works), &fails, minute, (1, 0)),
+        (&registry, Some(&fails), &fails, none, (0, 0)),
+        (&Function::NodeReady, Some(&Works), &fails, minute, (1, 0)),
+        (&Function::SwapAtBoot, Some(&Works), &fails, none, (1, 0)),
+        (&Function::SwapAtBoot, None, &fails, none, (0, 0)),
+        (&Function::CurrentPod("a/b".into()), Some(&Works), &fails, none, (0, 0)),
+        (&Function::Quorum, Some(&Works), &fails, none, (0, 0)),
+    ] {
+        let report = |outcome: Option<&FunctionOutcome>| {
+            let own = outcome.map(|it| (function.clone(), it.clone()));
+            FunctionReport::from_iter(own.into_iter().chain([(Function::Dns, Works)]))
+        };
+        let (case, former) = (format!("{function:?} {before:?} {after:?}"), report(before));
+        let findings = report(Some(after)).findings(&former);
+        assert_eq!((findings.errors.len(), findings.warnings.len()), expected, "{case}");
+        assert_eq!(
+            FunctionCheck::after_change(minute, &former).timeout_of(function, after),
+            timeout,
+            "{case}"
+        );
+        assert_eq!(FunctionCheck::as_it_is(minute).timeout_of(function, after), none, "{case}");
+        assert_eq!(serde_json::from_value::<FunctionReport>(json!(former)).unwrap(), former, "{case}");
     }
 }
 

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::FunctionOutcome::{self, Fails, NotTried, Unknown};
-use super::{delete_api_service, ensure_api_service};
+use super::{delete_api_service, ensure_api_service, resources};
 
 /// The beginning of the objects' name, and the name of the container.
 const NAME: &str = "kubewright-check";
@@ -57,6 +57,15 @@ pub(super) struct RunningPod {
     pub log: FunctionOutcome,
 }
 
+/// How the Pod gets to the node of this name.
+#[derive(Clone, Copy)]
+pub(super) enum PodPlacement<'a> {
+    /// Its manifest names the node.
+    Bound(&'a str),
+    /// The scheduler places it, and so shows that it works.
+    Scheduled(&'a str),
+}
+
 impl TrialPod {
     /// Chooses a new name, and an image that this node has.
     pub async fn choose(host: &dyn Observe) -> Self {
@@ -73,13 +82,13 @@ impl TrialPod {
     pub(super) async fn ensure(
         &self,
         client: &Client,
-        node: &str,
+        placement: PodPlacement<'_>,
     ) -> Result<Result<RunningPod, FunctionOutcome>, ApiError> {
         let image = match &self.image {
             Ok(image) => image,
             Err(outcome) => return Ok(Err(outcome.clone())),
         };
-        let service_address = match self.ensure_objects(client, node, image).await {
+        let service_address = match self.ensure_objects(client, placement, image).await {
             Ok(Ok(address)) => address,
             Ok(Err(outcome)) => return Ok(Err(outcome)),
             Err(e) => return outcome_of_refusal(e).map(Err),
@@ -101,11 +110,15 @@ impl TrialPod {
             let (service_name, log) = (self.name.clone(), read_log(client, &pod).await?);
             return Ok(Ok(RunningPod { container, address, service_name, service_address, log }));
         }
-        let is_node_full = status["reason"].as_str().is_some_and(|reason| reason.starts_with("OutOf"));
+        let mut conditions = status["conditions"].as_array().into_iter().flatten();
+        let is_node_full = status["reason"].as_str().is_some_and(|reason| reason.starts_with("OutOf"))
+            || conditions.any(|it| it["reason"] == "Unschedulable");
         let lacks_image =
             IMAGE_REASONS.iter().any(|reason| container["state"]["waiting"]["reason"] == *reason);
         Ok(Err(if is_node_full || lacks_image {
             NotTried(trouble(&pod))
+        } else if pod["spec"]["nodeName"].is_null() {
+            Fails("the scheduler has not placed it".into())
         } else if status["startTime"].is_null() && status["phase"] != "Failed" {
             Fails("the kubelet has not taken it up".into())
         } else {
@@ -117,7 +130,7 @@ impl TrialPod {
     async fn ensure_objects(
         &self,
         client: &Client,
-        node: &str,
+        placement: PodPlacement<'_>,
         image: &str,
     ) -> Result<Result<IpAddr, FunctionOutcome>, ApiError> {
         let job = match client.find(&self.job_path()?).await? {
@@ -130,7 +143,7 @@ impl TrialPod {
             }
             None => {
                 // The Job's controller would report a refusal only as an event.
-                let pod = self.manifest(KUBE_SYSTEM, node, image);
+                let pod = self.manifest(KUBE_SYSTEM, placement, image, &limit_ranges(client).await?);
                 if let Some(outcome) = refusal(client, &pod).await? {
                     return Ok(Err(outcome));
                 }
@@ -149,15 +162,23 @@ impl TrialPod {
         node: &str,
     ) -> Result<Option<FunctionOutcome>, ApiError> {
         let Ok(image) = &self.image else { return Ok(None) };
-        Ok(Some(match refusal(client, &self.manifest("default", node, image)).await? {
-            None | Some(NotTried(_)) => FunctionOutcome::Works,
-            Some(failure) => failure,
-        }))
+        Ok(Some(
+            match refusal(client, &self.manifest("default", PodPlacement::Bound(node), image, &[])).await? {
+                None | Some(NotTried(_)) => FunctionOutcome::Works,
+                Some(failure) => failure,
+            },
+        ))
     }
 
-    fn manifest(&self, namespace: &str, node: &str, image: &str) -> Value {
+    fn manifest(
+        &self,
+        namespace: &str,
+        placement: PodPlacement<'_>,
+        image: &str,
+        limit_ranges: &[Value],
+    ) -> Value {
         let metadata = json!({ "name": self.name, "namespace": namespace });
-        json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(node, image) })
+        json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(placement, image, limit_ranges) })
     }
 
     /// Deletes the objects. If that fails, the cluster deletes them after the Job's deadline.
@@ -212,6 +233,14 @@ pub(super) fn sandbox_image(images: &[Image]) -> Option<String> {
     let named =
         images.iter().filter_map(|it| Some((it.pinned, it.tags.iter().chain(&it.digests).find(is_pause)?)));
     named.max().map(|(_, reference)| reference.clone())
+}
+
+/// If they may not be read, the dry run of the Pod shows whether they matter.
+async fn limit_ranges(client: &Client) -> Result<Vec<Value>, ApiError> {
+    match client.list(&ObjectPath::collection("v1", "LimitRange", KUBE_SYSTEM)?, None).await {
+        Err(e) if e.is_forbidden() => Ok(Vec::new()),
+        listed => listed,
+    }
 }
 
 /// Why a dry run of a Pod is not admitted. A webhook may deny it with any status.
@@ -279,9 +308,8 @@ pub(super) fn postponement(job: &Value, now: Timestamp) -> Option<Value> {
 }
 
 /// A Pod that passes restricted Pod security, fits on a node without free requests, and runs in spite of a cordon or taints.
-fn pod_spec(node: &str, image: &str) -> Value {
-    json!({
-        "nodeName": node,
+fn pod_spec(placement: PodPlacement<'_>, image: &str, limit_ranges: &[Value]) -> Value {
+    let mut spec = json!({
         "tolerations": [{ "operator": "Exists" }],
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": 1,
@@ -292,8 +320,18 @@ fn pod_spec(node: &str, image: &str) -> Value {
             "name": NAME,
             "image": image,
             "imagePullPolicy": "Never",
-            "resources": { "requests": { "cpu": "0", "memory": "0" }, "limits": { "cpu": "1", "memory": "64Mi" } },
+            "resources": resources::admitted_by(limit_ranges),
             "securityContext": { "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": { "drop": ["ALL"] } },
         }],
-    })
+    });
+    match placement {
+        PodPlacement::Bound(node) => spec["nodeName"] = node.into(),
+        PodPlacement::Scheduled(node) => {
+            let term =
+                json!({ "matchFields": [{ "key": "metadata.name", "operator": "In", "values": [node] }] });
+            spec["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] =
+                json!({ "nodeSelectorTerms": [term] });
+        }
+    }
+    spec
 }

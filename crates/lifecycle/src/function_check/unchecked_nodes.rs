@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use serde_json::{Value, json};
 
+use super::function::FunctionWeight;
 use super::{Function, FunctionOutcome, FunctionReport};
 
 /// The annotation. Its value lists the functions that worked before the change, with commas between them.
@@ -37,14 +38,13 @@ pub(super) async fn save(
 }
 
 fn render(report: &FunctionReport) -> String {
-    let working = report.working();
-    let names: Vec<Value> = working.iter().map(|(function, _)| json!(function)).collect();
-    Vec::from_iter(names.iter().filter_map(Value::as_str)).join(",")
+    let compared = report.successes().filter(|function| function.weight() != FunctionWeight::Informative);
+    Vec::from_iter(compared.cloned().map(String::from)).join(",")
 }
 
 /// A function that only a later release knows is left out.
 fn parse(names: &str) -> FunctionReport {
-    let functions = names.split(',').filter_map(|name| serde_json::from_value::<Function>(name.into()).ok());
+    let functions = names.split(',').filter_map(|name| Function::try_from(name.to_owned()).ok());
     functions.map(|function| (function, FunctionOutcome::Works)).collect()
 }
 
@@ -56,6 +56,8 @@ mod tests {
     fn the_annotation_keeps_what_has_worked() {
         const STORED: &str = "PodRange,Service,Dns,Webhooks,PodStart,PodService,PodDns,PodLog";
         assert_eq!(render(&parse(&format!("{STORED},OfALaterRelease"))), STORED);
+        const NAMED: &str = "NodeReady,DaemonSet:kube-system/kube-proxy,Registry:mirror:5000,SwapAtBoot";
+        assert_eq!(render(&parse(&format!("{NAMED},Quorum,CurrentPod:a/b"))), NAMED);
         let failed = [(Function::Dns, FunctionOutcome::Fails("x".into()))];
         assert_eq!(render(&FunctionReport::from_iter(failed).or(&parse("Service,Dns"))), "Service");
     }

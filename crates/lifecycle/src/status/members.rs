@@ -14,6 +14,8 @@ use kubeadm::observed::node_object::{
 };
 use serde_json::Value;
 
+use crate::function_check::UNCHECKED_ANNOTATION;
+
 use cluster::kube::quantity::thousandths;
 
 /// Node conditions that should be false, each with its message.
@@ -40,6 +42,8 @@ pub struct Node {
     pub is_cordoned: bool,
     /// A command of Kubewright has cordoned the node, and has not uncordoned it yet.
     pub is_in_maintenance: bool,
+    /// The node has not passed a check since a `cluster` command changed it.
+    pub is_unchecked: bool,
     /// The messages of the pressure conditions that are true.
     pub pressures: Vec<&'static str>,
     pub zone: Option<String>,
@@ -103,6 +107,7 @@ impl From<&Value> for Node {
             version: text(&info["kubeletVersion"]),
             runtime: text(&info["containerRuntimeVersion"]),
             is_cordoned: object["spec"]["unschedulable"] == true,
+            is_unchecked: object["metadata"]["annotations"][UNCHECKED_ANNOTATION].is_string(),
             is_in_maintenance: closed_for(object).is_some(),
             pressures: PRESSURES.iter().filter(is_short).map(|(_, sentence)| *sentence).collect(),
             zone: object["metadata"]["labels"][ZONE].as_str().map(str::to_owned),

@@ -94,7 +94,8 @@ pub(crate) async fn pass_to_pause(client: &Client, peer_url: &str) -> Result<(),
     Poll::shared().retry(Deadline::after(SETTLE_LIMIT), look).await
 }
 
-fn require_spare(status: &ClusterStatus, peer_url: &str) -> Result<(), GateError> {
+/// The decision of a pause, for a status that is known already.
+pub fn require_spare(status: &ClusterStatus, peer_url: &str) -> Result<(), GateError> {
     let is_own = |found: &&MemberStatus| found.member.peer_urls.iter().any(|url| url == peer_url);
     let counts = |found: &MemberStatus| found.is_serving() && !found.member.is_learner;
     let members = status.unserving();

@@ -1,4 +1,4 @@
-//! Reports what the check of function has found. These faults are the last explanation: any rule that knows their cause comes first.
+//! Reports the verdict on this node. These faults are the last explanation: any rule that knows their cause comes first.
 
 use host::Code;
 
@@ -8,27 +8,59 @@ use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 use crate::function_check::{Function, FunctionOutcome};
+use crate::status::Node;
 
-pub(super) const RULES: &[Rule] = &[failing];
+pub(super) const RULES: &[Rule] = &[failing, unchecked];
 
+const NOT_WORKING: Code = Code("doctor.not-working");
 const DNS_ENDPOINTS: &str =
     "kubectl --namespace kube-system get endpointslices --selector kubernetes.io/service-name=kube-dns";
 
 fn failing(look: &Look<'_>) -> Vec<Fault> {
     let Some(node) = &look.node else { return Vec::new() };
-    let fault = |(function, outcome): (Function, &FunctionOutcome)| {
+    let fault = |(function, outcome): (&Function, &FunctionOutcome)| {
         let FunctionOutcome::Fails(evidence) = outcome else { return None };
+        let fault = describe(look, function, node)?;
         // The symptoms of a running command become notes, after which nothing would seem broken.
-        if look.status.under_way.is_some() {
+        if fault.is_error() && look.status.under_way.is_some() {
             look.failed.add("whether this node works", "a command is changing it");
         }
-        Some(describe(look, function, node).on(node).seen(evidence))
+        Some(fault.on(node).seen(evidence))
     };
     look.function.iter().filter_map(fault).collect()
 }
 
-fn describe(look: &Look<'_>, function: Function, node: &str) -> Fault {
-    let code = Code("doctor.not-working");
+/// Such a node may work, or may have a fault that only a Pod shows.
+fn unchecked(look: &Look<'_>) -> Vec<Fault> {
+    let note = |Node { name, .. }: &Node| {
+        if look.node.as_ref() != Some(name) || !look.function.has_started_pod() {
+            look.failed.add(
+                format_args!("whether {name} works since its last change"),
+                "it has not passed its check",
+            );
+        }
+        Fault::note(
+            Part::Node,
+            NOT_WORKING,
+            format!("node {name} has not passed its check since its last change"),
+        )
+        .on(name)
+        .decide(Function::Checked.advice())
+    };
+    super::nodes::nodes(look).iter().filter(|node| node.is_unchecked).map(note).collect()
+}
+
+/// Whether another rule reports the failing Pods of this DaemonSet, or the reason for them.
+fn is_explained(look: &Look<'_>, daemon_set: &str) -> bool {
+    let plugin = look.status.cluster.as_ref().ok().and_then(|view| view.network.plugin.as_ref());
+    daemon_set == "kube-system/kube-proxy"
+        || plugin.is_some_and(|it| it.daemon_set == daemon_set)
+        || matches!(look.function.outcome(&Function::NodeReady), Some(FunctionOutcome::Fails(_)))
+}
+
+/// Returns `None` for a failure of which another rule says more.
+fn describe(look: &Look<'_>, function: &Function, node: &str) -> Option<Fault> {
+    let code = NOT_WORKING;
     let effect = |part| Fault::effect(part, code, function.failure());
     let daemon_sets = look.objects.as_ref().and_then(|objects| objects.daemon_sets.as_ref());
     let has_proxy = daemon_sets.is_none_or(|all| all.iter().any(|it| it["metadata"]["name"] == "kube-proxy"));
@@ -36,7 +68,26 @@ fn describe(look: &Look<'_>, function: Function, node: &str) -> Fault {
         let command = "kubectl --namespace kube-system logs --selector k8s-app=kube-proxy --prefix --tail 10";
         Step::inspection("see whether kube-proxy reaches the API server", command)
     });
-    match function {
+    Some(match function {
+        Function::CgroupDriver => Fault::cause(Part::Runtime, code, function.failure()).decide(function.advice()),
+        Function::DaemonSet(name) if is_explained(look, name) => return None,
+        Function::DaemonSet(name) | Function::CurrentPod(name) => {
+            let (namespace, name) = name.split_once('/')?;
+            Fault::note(Part::Pods, code, function.failure())
+                .inspect("see its Pods and events", format!("kubectl --namespace {namespace} describe daemonset {name}"))
+        }
+        Function::RuntimeAtBoot | Function::CgroupSetting => {
+            Fault::note(Part::Runtime, Code("doctor.host-check"), function.failure()).decide(function.advice())
+        }
+        Function::NodeReady
+        | Function::EtcdMember
+        | Function::Registry(_)
+        | Function::Swap
+        | Function::SwapAtBoot
+        | Function::ParametersAtBoot
+        | Function::KubeletAtBoot
+        | Function::Quorum
+        | Function::Checked => return None,
         Function::PodRange => Fault::cause(Part::PodNetwork, code, function.failure())
             .decide("reboot this node: Flannel then creates its bridge again, and its Pods get new addresses"),
         Function::Service => effect(if has_proxy { Part::Proxy } else { Part::PodNetwork })
@@ -60,5 +111,5 @@ fn describe(look: &Look<'_>, function: Function, node: &str) -> Fault {
         Function::PodLog => effect(Part::Pods).decide(format!(
             "let the API servers reach the kubelet of {node}: check its address, its certificate, the firewall, and proxy variables in their manifests"
         )),
-    }
+    })
 }

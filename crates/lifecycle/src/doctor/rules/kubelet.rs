@@ -20,6 +20,7 @@ use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::{KubeletSetting, Look};
 use crate::doctor::part::Part;
+use crate::function_check::next_start::disabled_state;
 
 pub(super) const RULES: &[Rule] =
     &[stopped, at_boot, without_settings, without_program, other_manifests, renamed, taken_port, failing];
@@ -106,10 +107,7 @@ pub(super) fn on(look: &Look<'_>, fault: Fault) -> Fault {
 
 fn at_boot(look: &Look<'_>) -> Vec<Fault> {
     let Some(answer) = look.query(Query::ServiceEnabled(SERVICE)) else { return Vec::new() };
-    let state = answer.trim();
-    if !may_run(look) || !matches!(state, "disabled" | "masked") {
-        return Vec::new();
-    }
+    let Some(state) = disabled_state(&answer).filter(|_| may_run(look)) else { return Vec::new() };
     let message = "the kubelet will not start when this machine does";
     let fault = Fault::note(Part::Kubelet, Code("doctor.kubelet-disabled"), message);
     let fault = on(look, fault).seen(format!("its service is {state}"));

@@ -17,6 +17,7 @@ use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
+use crate::function_check::next_start::allows_swap;
 use crate::machine::check::{HostReadiness, Remark, RunningNode};
 use crate::machine::prepare::{parameters, swap as swap_space};
 
@@ -80,10 +81,8 @@ fn full_disk(look: &Look<'_>) -> Vec<Fault> {
 
 fn swap(look: &Look<'_>) -> Vec<Fault> {
     let config = look.kubelet.service.config();
-    let is_allowed = match look.kubelet.flag("fail-swap-on") {
-        Some(value) => value == "false",
-        None => look.kubelet.config["failSwapOn"] == false || look.is_hidden(&config),
-    };
+    let flag = look.kubelet.flag("fail-swap-on");
+    let is_allowed = allows_swap(flag, &look.kubelet.config) || flag.is_none() && look.is_hidden(&config);
     if look.node.is_none() || is_allowed {
         return Vec::new();
     }

@@ -16,8 +16,17 @@ use crate::doctor::own_node::OwnNode;
 use crate::doctor::part::Part;
 use crate::status::{Component, Node};
 
-pub(super) const RULES: &[Rule] =
-    &[states, components, pressures, cordons, versions, shared_addresses, unreachable, uninitialized];
+pub(super) const RULES: &[Rule] = &[
+    states,
+    components,
+    pressures,
+    cordons,
+    versions,
+    shared_addresses,
+    answered_here,
+    unreachable,
+    uninitialized,
+];
 
 /// A kubelet may be this many minor versions older than the API server.
 pub(super) const SKEW: u64 = 3;
@@ -206,6 +215,32 @@ fn shared_addresses(look: &Look<'_>) -> Vec<Fault> {
         ))
     };
     shared.map(fault).collect()
+}
+
+/// Another node has published an address that this machine has too, so this node's API server reaches its own kubelet instead.
+fn answered_here(look: &Look<'_>) -> Vec<Fault> {
+    let own = nodes(look).iter().find(|node| Some(&node.name) == look.node.as_ref());
+    let Some(own) = own.filter(|_| look.status.has_control_plane) else { return Vec::new() };
+    let Some(network) = look.observed("the addresses of this machine", look.host.network()) else {
+        return Vec::new();
+    };
+    let local = network.interfaces.iter().filter(|it| it.up).flat_map(|it| &it.addresses);
+    let local: Vec<String> = local.map(|(address, _)| address.to_string()).collect();
+    let fault = |node: &Node| {
+        let address =
+            node.addresses.first().filter(|it| local.contains(it) && !own.addresses.contains(it))?;
+        let message = format!(
+            "node {} has the address {address}, at which the kubelet of {} responds, so `kubectl logs` fails there",
+            node.name, own.name
+        );
+        Some(Fault::cause(Part::Node, Code("doctor.address-shared"), message).on(&node.name).decide(format!(
+            "on {}, name an address that the others reach: add --node-ip=ADDRESS to KUBELET_EXTRA_ARGS in /etc/default/kubelet, \
+             then: systemctl restart kubelet{}",
+            node.name,
+            node_ip_on_windows(look, &[node.name.as_str()])
+        )))
+    };
+    nodes(look).iter().filter(|node| node.state == Kubelet::Ready).filter_map(fault).collect()
 }
 
 /// How to set a node's address on Windows, if one of these nodes runs it.

@@ -31,3 +31,22 @@ fn what_a_policy_explains_or_was_not_tried_is_not_seen() {
         assert_eq!(unseen::verdict(&lines), verdict);
     }
 }
+
+#[test]
+fn a_users_daemon_set_is_a_note_and_differing_cgroup_drivers_explain_dns() {
+    let fails = |function| (function, Fails("x".into()));
+    check(found(&[fails(Function::DaemonSet("shop/agent".into()))]), &["-not-working"]);
+    check(found(&[fails(Function::CurrentPod("kube-system/kube-proxy".into()))]), &["-not-working"]);
+    let mut case = healthy();
+    found(&[fails(Function::CgroupDriver), fails(Function::Dns)])(&mut case);
+    let [cause] = &faults(case)[..] else { panic!("one cause was expected") };
+    assert!(cause.message.contains("cgroup drivers"), "{cause:?}");
+}
+
+#[test]
+fn a_node_that_has_not_passed_its_check_is_not_called_fine() {
+    let mut case = healthy();
+    case.status.cluster.as_mut().unwrap().nodes[1].is_unchecked = true;
+    let verdict = "No fault was found, but this was not seen: whether b works since its last change.";
+    assert_eq!(unseen::verdict(&diagnosis(case).1), verdict);
+}

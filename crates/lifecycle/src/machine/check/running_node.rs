@@ -13,7 +13,7 @@ use kubeadm::observed::{containerd, packages};
 use kubeadm::preflight::runtime::RuntimeAnswers;
 use kubeadm::preflight::{self, IgnoredChecks, View, checks};
 
-use super::{Remark, kernel, machine, software};
+use super::{HostReadiness, Remark, kernel, machine, software};
 use crate::machine::prepare::parameters::{self, Parameter};
 
 /// The bridge of Flannel and of the plugin `bridge`. Other Pod networks need no parameters for bridges.
@@ -45,11 +45,25 @@ impl RunningNode {
     /// `doctor` has a rule of its own for the present value of forwarding, because that is an error.
     fn kernel_parameters(self, host: &dyn Observe) -> Result<Vec<Remark>, HostError> {
         let has_bridge = host.info(Path::new(POD_BRIDGE))?.is_some();
-        let applies = |parameter: &Parameter| has_bridge || !parameter.is_of_bridges();
-        let needed = Vec::from_iter(parameters::needed(host, self.has_ipv6)?.into_iter().filter(applies));
         let wrong = parameters::wrong(host, self.has_ipv6)?;
         let now = wrong.iter().filter(|parameter| has_bridge && parameter.is_of_bridges());
-        Ok(now.map(kernel::wrong_parameter).chain(kernel::after_boot(host, &needed)).collect())
+        Ok(now.map(kernel::wrong_parameter).chain(self.parameters_at_boot(host)?).collect())
+    }
+
+    fn parameters_at_boot(self, host: &dyn Observe) -> Result<Vec<Remark>, HostError> {
+        let has_bridge = host.info(Path::new(POD_BRIDGE))?.is_some();
+        let applies = |parameter: &Parameter| has_bridge || !parameter.is_of_bridges();
+        let needed = Vec::from_iter(parameters::needed(host, self.has_ipv6)?.into_iter().filter(applies));
+        Ok(kernel::after_boot(host, &needed))
+    }
+
+    /// The kernel parameters to which a file gives a wrong value at boot.
+    pub fn wrong_at_boot(self, host: &dyn Observe) -> Result<Vec<Remark>, HostError> {
+        Ok(self
+            .parameters_at_boot(host)?
+            .into_iter()
+            .filter(|it| it.verdict != HostReadiness::Note)
+            .collect())
     }
 
     fn containerd(self, host: &dyn Observe) -> Vec<Remark> {

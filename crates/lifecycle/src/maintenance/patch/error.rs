@@ -41,6 +41,9 @@ pub enum PatchError {
     NotRebooted,
     #[error("the node is not back after {minutes} minutes: {lack}")]
     NotBack { minutes: u64, lack: String },
+    /// The verdict on the node rules the patch out. Nothing was changed.
+    #[error("{reason}")]
+    Obstacle { code: Code, reason: String, help: String },
     /// The service has noted this.
     #[error("the patch has failed, and the node stays cordoned: {reason}")]
     Failed { reason: String },
@@ -72,6 +75,7 @@ impl Explain for PatchError {
             | Self::NotBack { .. }
             | Self::Failed { .. }
             | Self::Vanished => Code("patch.failed"),
+            Self::Obstacle { code, .. } => *code,
             Self::Host(_) | Self::Node(_) | Self::Change(_) | Self::Refresh(_) => self.inner_code(),
         }
     }
@@ -79,6 +83,7 @@ impl Explain for PatchError {
     fn help(&self) -> Option<String> {
         Some(match self {
             Self::NoManager => "name your own command for the updates after two dashes: -- COMMAND".into(),
+            Self::Obstacle { help, .. } => help.clone(),
             Self::NoSources => "add the sources of the distribution, and run the command again".into(),
             Self::SourceUnread(_) => "make the source reachable, or disable it, and run the command again".into(),
             Self::NoSolution(_) => "try the package manager's command on that host to see the conflict; hold those packages, and run this command again".into(),
@@ -91,6 +96,9 @@ impl Explain for PatchError {
     }
 
     fn exit_status(&self) -> ExitStatus {
-        self.inner().map_or(ExitStatus::General, Explain::exit_status)
+        match self {
+            Self::Obstacle { .. } => ExitStatus::Unsafe,
+            _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
+        }
     }
 }
