@@ -11,7 +11,7 @@ use crate::FleetError;
 use crate::connection::Connection;
 use crate::connection::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
 use crate::observed::{member, only_own_nodes};
-use crate::plan::{Action, Plan, Step};
+use crate::plan::{Action, Plan, Step, Topology};
 
 const NOTHING_CHANGED: &str = "no host is patched";
 
@@ -56,6 +56,7 @@ impl Fleet<'_> {
             member: member(self.file, hosts).map(|host| host.name.clone()),
             down: nodes.iter().filter(is_down).map(|node| node.name.clone()).collect(),
             patch: Some(order.clone()),
+            topology: Topology::of(hosts, &nodes),
             ..Plan::default()
         };
         Ok(Maintenance { plan, prospects, nodes })

@@ -8,7 +8,10 @@ use self::Gate::{Cluster, Exempt, Later, Node};
 use self::Pace::{ControlPlaneFirst, ControlPlaneLast, OneByOne, Together, WorkerFirst};
 use self::Pods::{Drains, KeepsPods};
 use self::Recovery::{Advise, Cordon, RollBack};
-use self::Restart::{ContainerRuntime, ControlPlane, EndpointProxy, Host, Kubelet};
+use self::Restart::{
+    Addons, ApiServer, ContainerRuntime, ControllerManager, CoreDns, EndpointProxy, Etcd, Host, KubeProxy,
+    Kubelet, PodNetwork, Scheduler,
+};
 
 /// How many hosts take an action at once. Ten workers go together, or `options.maxUnavailable` if they are drained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,19 +28,56 @@ pub(crate) enum Pace {
     ControlPlaneLast,
 }
 
-/// Something that an action may restart on its host.
+/// Something that an action may restart: a part of its host, or the Pods of an add-on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Restart {
-    /// The static Pods of a control-plane node, with its etcd member.
-    ControlPlane,
-    /// The container runtime. Containers keep running.
+    /// The node's etcd member.
+    Etcd,
+    /// The node's API server.
+    ApiServer,
+    /// The node's controller manager.
+    ControllerManager,
+    /// The node's scheduler.
+    Scheduler,
+    /// The container runtime.
     ContainerRuntime,
     /// The kubelet.
     Kubelet,
     /// Kubewright's proxy to the API servers.
     EndpointProxy,
+    /// The Pods of kube-proxy, on all nodes.
+    KubeProxy,
+    /// The Pods of CoreDNS.
+    CoreDns,
+    /// The Pods of the network plugin, on all nodes.
+    PodNetwork,
+    /// The Pods of other add-ons.
+    Addons,
     /// The whole host.
     Host,
+}
+
+/// The static Pods of a control-plane node.
+pub(super) const CONTROL_PLANE: [Restart; 4] = [Etcd, ApiServer, ControllerManager, Scheduler];
+
+impl Restart {
+    /// Returns the name that is used in both text and JSON output.
+    pub fn name(self) -> &'static str {
+        match self {
+            Etcd => "etcd",
+            ApiServer => "kube-apiserver",
+            ControllerManager => "kube-controller-manager",
+            Scheduler => "kube-scheduler",
+            ContainerRuntime => "containerd",
+            Kubelet => "kubelet",
+            EndpointProxy => "endpoint-proxy",
+            KubeProxy => "kube-proxy",
+            CoreDns => "coredns",
+            PodNetwork => "pod-network",
+            Addons => "add-ons",
+            Host => "host",
+        }
+    }
 }
 
 /// What happens to the Pods of the node.
@@ -132,7 +172,7 @@ macro_rules! actions {
 actions! {
     /// Gives the node its address from the file, and lets it follow the others that move. No other step is planned with it.
     Readdress: "readdress", "use the new addresses" =>
-        OneByOne, [Kubelet, ControlPlane], KeepsPods, Exempt(CHECKED_AT_END);
+        OneByOne, [Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, KubeProxy], KeepsPods, Exempt(CHECKED_AT_END);
     /// Turns the local backups of a control-plane node off. It precedes the steps that would take a backup, or schedule them.
     StopLocalBackups: "stop-local-backups", "keep no local backups" =>
         Together, [], KeepsPods, Exempt(TIMERS);
@@ -162,13 +202,13 @@ actions! {
         Together, [], KeepsPods, Exempt("the node has passed the gate, or else the gate uncordons it for its check");
     /// Drains the node, and upgrades its containerd.
     UpgradeRuntime: "upgrade-runtime", "upgrade containerd" =>
-        WorkerFirst, [ContainerRuntime, Kubelet], Drains, Node(Cordon("to roll back, remove containerdVersion from the file, and run there: kubewright node runtime rollback"));
+        WorkerFirst, [Etcd, ApiServer, ControllerManager, Scheduler, ContainerRuntime, Kubelet], Drains, Node(Cordon("to roll back, remove containerdVersion from the file, and run there: kubewright node runtime rollback"));
     /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the file.
     UpgradeCluster: "upgrade-cluster", "upgrade the cluster" =>
-        OneByOne, [ControlPlane], KeepsPods, Node(Advise(RESTORE));
+        OneByOne, [Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, KubeProxy, CoreDns], KeepsPods, Node(Advise(RESTORE));
     /// Upgrades the rest of the host's control plane, its kubelet and its container runtime.
     UpgradeNode: "upgrade-node", "upgrade the node" =>
-        ControlPlaneFirst, [ControlPlane, ContainerRuntime, Kubelet], Drains, Node(Cordon(RESTORE));
+        ControlPlaneFirst, [Etcd, ApiServer, ControllerManager, Scheduler, ContainerRuntime, Kubelet], Drains, Node(Cordon(RESTORE));
     /// Loads the images of a different bundle of the same version.
     AddImages: "add-images", "load the images of the bundle" =>
         Together, [], KeepsPods, Exempt(NOT_IN_USE);
@@ -177,7 +217,7 @@ actions! {
         WorkerFirst, [ContainerRuntime, Kubelet], Drains, Node(Cordon("to roll back, name the former bundle in the file, and apply it again"));
     /// Gives containerd the registries of the file.
     SetRegistries: "set-registries", "set the registries" =>
-        WorkerFirst, [], KeepsPods, Node(RollBack);
+        WorkerFirst, [ContainerRuntime], KeepsPods, Node(RollBack);
     /// Stores the files for the API server, which does not see them yet.
     PlaceFiles: "place-files", "store the files for the API server" =>
         Together, [], KeepsPods, Exempt(NOT_IN_USE);
@@ -186,13 +226,13 @@ actions! {
         Together, [], KeepsPods, Exempt(NOT_IN_USE);
     /// Stores the cluster-wide settings of the file in the cluster.
     ConfigureCluster: "configure-cluster", "change the settings of the cluster" =>
-        OneByOne, [], KeepsPods, Cluster(RollBack);
+        OneByOne, [KubeProxy, CoreDns], KeepsPods, Cluster(RollBack);
     /// Applies the cluster-wide settings on the node.
     ConfigureNode: "configure-node", "use the new settings" =>
-        WorkerFirst, [ControlPlane, Kubelet], KeepsPods, Node(RollBack);
+        WorkerFirst, [Etcd, ApiServer, ControllerManager, Scheduler, Kubelet], KeepsPods, Node(RollBack);
     /// Applies the patches of the file on the node.
     Patch: "patch", "apply the patches" =>
-        WorkerFirst, [ControlPlane, Kubelet], KeepsPods, Node(RollBack);
+        WorkerFirst, [Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, KubeProxy, CoreDns], KeepsPods, Node(RollBack);
     /// Restarts the kubelet with the arguments from the file.
     SetArguments: "set-arguments", "restart the kubelet with its arguments" =>
         WorkerFirst, [Kubelet], KeepsPods, Node(RollBack);
@@ -201,7 +241,7 @@ actions! {
         Together, [EndpointProxy], KeepsPods, Later(Advise(FORMER_FILE));
     /// Switches the node to the endpoint in the file.
     SwitchEndpoint: "switch-endpoint", "reach the API servers at the endpoint of the file" =>
-        Together, [ControlPlane, Kubelet], KeepsPods, Later(Advise(FORMER_FILE));
+        Together, [Kubelet, KubeProxy], KeepsPods, Later(Advise(FORMER_FILE));
     /// Creates the cluster, with this host as its first node.
     Init: "init", "create the cluster" =>
         OneByOne, [], KeepsPods, Later(Advise("if it cannot be repaired, start over: kubewright cluster reset FILE"));
@@ -216,28 +256,28 @@ actions! {
         OneByOne, [], KeepsPods, Exempt(CHECKED_AT_END);
     /// Stops the host's etcd member of another cluster, and moves its data aside before the host is reset.
     SetAside: "set-aside", "stop the other cluster's etcd, and keep its data aside" =>
-        OneByOne, [ControlPlane], KeepsPods, Exempt(CHECKED_AT_END);
+        OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Lets a halted member and its control plane start again.
     Release: "release", "start etcd and the control plane again, with their former data" =>
-        OneByOne, [ControlPlane], KeepsPods, Exempt(CHECKED_AT_END);
+        OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Starts the member that an interrupted run has restored, and waits for its control plane.
     Start: "start", "start etcd and the control plane, with the restored data" =>
-        OneByOne, [ControlPlane], KeepsPods, Exempt(CHECKED_AT_END);
+        OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Stops the host's etcd member and control plane, before the data is replaced elsewhere.
     Halt: "halt", "stop etcd and the control plane" =>
-        OneByOne, [ControlPlane], KeepsPods, Exempt(CHECKED_AT_END);
+        OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Replaces the data of the host's etcd member with a copy.
     Restore: "restore", "restore the backup, and keep the present data aside" =>
-        OneByOne, [ControlPlane], KeepsPods, Exempt(CHECKED_AT_END);
+        OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Makes a new etcd cluster of the host's member.
     Recover: "recover", "make a new etcd cluster of this member's data" =>
-        OneByOne, [ControlPlane], KeepsPods, Exempt(CHECKED_AT_END);
+        OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Joins the host's etcd member to the restored cluster.
     Rejoin: "rejoin", "join the new etcd cluster, and keep the present data aside" =>
-        OneByOne, [ControlPlane], KeepsPods, Exempt(CHECKED_AT_END);
+        OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Brings the node together with a restored etcd.
     Reconcile: "reconcile", "bring the node and the restored data together" =>
-        OneByOne, [ControlPlane], KeepsPods, Exempt(CHECKED_AT_END);
+        OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Restores a copy on the empty host, and makes it the first control-plane node.
     Refound: "refound", "restore the backup, and become the first control-plane node" =>
         OneByOne, [], KeepsPods, Exempt(CHECKED_AT_END);
@@ -246,7 +286,7 @@ actions! {
         OneByOne, [], KeepsPods, Exempt(CHECKED_AT_END);
     /// Changes how resources are encrypted, on all control-plane nodes.
     Encrypt: "encrypt", "encrypt Secrets in etcd" =>
-        OneByOne, [ControlPlane], KeepsPods, Cluster(Advise(FORMER_FILE));
+        OneByOne, [ApiServer], KeepsPods, Cluster(Advise(FORMER_FILE));
     /// Removes the node from the cluster only, because its machine is gone or has left in another way. It precedes the joins: etcd
     /// refuses a new member while another is down, and Calico a node with the address of another.
     Forget: "forget", "remove the node from the cluster, with any etcd member of it; nothing is done on its machine" =>
@@ -259,7 +299,7 @@ actions! {
         Together, [], KeepsPods, Later(Cordon(REMOVE));
     /// Applies the Pod network of the file to the cluster.
     ApplyNetwork: "apply-network", "apply the Pod network" =>
-        OneByOne, [], KeepsPods, Cluster(RollBack);
+        OneByOne, [PodNetwork], KeepsPods, Cluster(RollBack);
     /// Sets the labels and taints from the file. It precedes the add-ons, which may need them.
     Mark: "mark", "set labels and taints" =>
         WorkerFirst, [], KeepsPods, Node(RollBack);
@@ -289,7 +329,7 @@ actions! {
         OneByOne, [], KeepsPods, Cluster(Advise(FORMER_FILE));
     /// Gives the cluster's add-ons the sizes from the file.
     SizeAddons: "size-addons", "set the sizes of add-ons" =>
-        OneByOne, [], KeepsPods, Cluster(RollBack);
+        OneByOne, [KubeProxy, CoreDns, Addons], KeepsPods, Cluster(RollBack);
     /// Drains the node, resets the host and removes the node from the cluster.
     Remove: "remove", "leave the cluster, and be cleaned" =>
         OneByOne, [], Drains, Exempt(LEAVES);
@@ -311,7 +351,7 @@ impl Action {
         self.row().pace
     }
 
-    /// All that the action may restart. A step restarts only what its changes concern, and what its host has.
+    /// All that the action may restart. [`Plan::impact`](super::Plan::impact) narrows that for one step.
     pub fn restarts(self) -> &'static [Restart] {
         self.row().restarts
     }

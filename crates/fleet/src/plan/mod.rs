@@ -7,6 +7,7 @@ mod bundles;
 mod changes;
 mod drains;
 mod features;
+mod impact;
 mod initialization;
 mod manifests;
 mod off_workers;
@@ -39,6 +40,7 @@ pub use backups::{other_cluster, target, twin_of};
 use changes::Consequences;
 pub(crate) use changes::{NEXT_ENDPOINT, remembered_of};
 pub use drains::{DrainOutlook, MAX_SHOWN_FINDINGS};
+pub use impact::{ApiOutage, Impact, Topology};
 pub use initialization::Initialization;
 use kubeadm::situation::Summary;
 pub use overwritten::is_lost_with_upgrades;
@@ -112,6 +114,9 @@ pub struct Plan {
     /// Whether an entry of `manifests` has a cloud controller manager.
     #[serde(skip)]
     pub has_cloud_controller: bool,
+    /// What runs where, for [`Plan::impact`].
+    #[serde(skip)]
+    pub topology: Topology,
     /// What the drains would meet.
     #[serde(skip)]
     pub drains: DrainOutlook,
@@ -167,7 +172,7 @@ impl Basis {
             HostFacts { clock: 0, under_way: None, reaches: None, proxy: None, ..facts.clone() };
         // Saved plans of 0.3.0 lack these facts. If they matter, the steps change with them.
         (lasting.containerd, lasting.has_packages, lasting.addresses) = Default::default();
-        lasting.lacks_ipv6_forwarding = false;
+        (lasting.lacks_ipv6_forwarding, lasting.etcd) = (false, None);
         // Network interfaces come and go with Pods.
         lasting.identity.retain(|one| !one.starts_with(INTERFACE));
         let digest = Sha256::digest(serde_json::to_vec(&lasting).unwrap_or_default());
@@ -366,6 +371,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         patch: None,
         has_cloud_controller: seen.manifests.cloud_controller.is_some(),
         initialization: Initialization::of(file, seen, &steps),
+        topology: Topology::of(&seen.hosts, &seen.nodes),
         drains: DrainOutlook::default(),
         gate_scope: GateScope::default(),
         takes_over: false,

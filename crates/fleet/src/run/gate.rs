@@ -145,7 +145,7 @@ impl<'a> Run<'a> {
         let worked = work();
         let restarts = step.action.restarts();
         if site.host.role == Role::ControlPlane
-            && (step.action.drains() || restarts.contains(&Restart::ControlPlane))
+            && (step.action.drains() || restarts.contains(&Restart::ApiServer))
         {
             lock(&self.gate).control_plane_changed = Some(Instant::now());
         }

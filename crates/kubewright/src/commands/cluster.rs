@@ -5,6 +5,7 @@ mod drains;
 mod drift;
 mod exec;
 mod http_proxy;
+mod impact;
 mod init;
 mod kubeconfig;
 mod left_out;

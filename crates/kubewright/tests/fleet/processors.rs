@@ -94,7 +94,11 @@ fn each_host_gets_the_bundle_for_its_processor() {
     stage.describe(&format!("{HOSTS}bundle: [other, own]\nupgradeThrough: [own36, other36]\n"));
     let plan = stage.succeeds("a", "cluster plan c.yaml");
     assert!(
-        plan.contains(concat!("w1   upgrade the node\nthen all nodes get ", upstream::newest!(), "\n")),
+        plan.contains(concat!(
+            "w1   upgrade the node\n       drains the node, and restarts containerd, kubelet\nthen all nodes get ",
+            upstream::newest!(),
+            "\n"
+        )),
         "{plan}"
     );
 }

@@ -9,6 +9,7 @@ use cluster::ports::KUBELET_PORT;
 use host::Observe;
 use host::service::{Query, ServiceManager};
 use kubeadm::Context;
+use kubeadm::actions::etcd::founding::MemberArguments;
 use kubeadm::context::lock;
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::notes::Note;
@@ -76,6 +77,9 @@ pub struct HostFacts {
     pub is_control_plane: bool,
     /// The API server's version, taken from its image tag.
     pub api_server: Option<String>,
+    /// The arguments of the machine's etcd member; `None` if no static Pod is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub etcd: Option<MemberArguments>,
     /// The version of the installed kubelet; `None` if it is not installed.
     pub kubelet: Option<String>,
     /// A container runtime listens.
@@ -187,6 +191,7 @@ impl HostFacts {
             proxy,
             is_control_plane: this_node::has_control_plane(host),
             api_server: manifest.as_ref().and_then(|it| Some(it.image()?.rsplit_once(':')?.1.to_owned())),
+            etcd: Manifest::read(host, Component::Etcd).ok().flatten().as_ref().map(MemberArguments::of),
             kubelet,
             has_runtime: !cri::endpoint::listening(host).is_empty(),
             containerd: runtime_upgrade::installed_version(host).map(|version| version.to_string()),

@@ -18,7 +18,7 @@ use crate::file::{HostSpec, Role, State};
 use crate::observed::drift::{Difference, Kind};
 use crate::observed::off_workers::START_OR_REMOVE;
 use crate::observed::{FleetState, Note};
-use crate::plan::{Action, Basis, Plan, Step};
+use crate::plan::{Action, Basis, Plan, Step, Topology};
 
 /// What the nodes have to change for the addresses of the file.
 #[derive(Clone, Debug)]
@@ -126,6 +126,7 @@ impl Moves {
             steps: self.nodes.iter().map(step).collect(),
             notes: self.nodes.iter().filter_map(note).collect(),
             hosts: self.seen.hosts.iter().map(|(name, (facts, _))| Basis::of(name, facts)).collect(),
+            topology: Topology::of(&self.seen.hosts, &self.seen.nodes),
             ..Plan::default()
         }
     }

@@ -6,6 +6,7 @@
 
 use cluster::artifacts::static_pod::Component;
 use host::{Host, HostError, Observe};
+use serde::{Deserialize, Serialize};
 
 use super::member_host::{EtcdMemberHost, set_arguments, stored_members};
 use crate::observed::etcd::access;
@@ -14,6 +15,24 @@ use crate::observed::manifest::Manifest;
 const STATE: &str = "initial-cluster-state";
 /// With this state, a member without data contacts its peers. If it knows of none, it exits with an error.
 const EXISTING: &str = "existing";
+
+/// How a member's manifest tells it to start without data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum MemberArguments {
+    /// As when it founded or joined its cluster. If it has other members, the next upgrade changes that, and so restarts it.
+    Initial,
+    /// As an upgrade leaves them in a cluster of several members.
+    Final,
+}
+
+impl MemberArguments {
+    /// Reads the arguments of an etcd manifest.
+    pub fn of(manifest: &Manifest) -> Self {
+        let names_others = manifest.argument("initial-cluster").is_some_and(|members| members.contains(','));
+        if names_others || manifest.argument(STATE) != Some(EXISTING) { Self::Initial } else { Self::Final }
+    }
+}
 
 /// Sets `--initial-cluster-state=existing` in this node's etcd manifest, if there is one.
 pub fn found_no_cluster(host: &dyn Host) -> Result<(), HostError> {
@@ -91,6 +110,14 @@ mod tests {
             NEW.replace("    - --name=a\n", "    - --initial-cluster-state=existing\n    - --name=a\n");
         assert!(is_planned(NEW, &told) && is_planned(&told, NEW) && is_planned(NEW, NEW));
         assert!(!is_planned(&NEW.replace("name=a", "name=b"), NEW));
+    }
+
+    #[test]
+    fn the_first_arguments_of_a_member_are_recognized() {
+        let of = |text: &str| MemberArguments::of(&Manifest::parse(text, Component::Etcd).unwrap());
+        let upgraded = format!("{NEW}    - --initial-cluster-state=existing\n");
+        assert_eq!([of(NEW), of(&upgraded.replace("a=b", "a=b,c=d"))], [MemberArguments::Initial; 2]);
+        assert_eq!(of(&upgraded), MemberArguments::Final);
     }
 
     #[test]

@@ -49,6 +49,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         Output::Json => story.planned(&file, &work.plan),
         Output::Text => {
             work.prospects.iter().for_each(|(host, prospect)| render::print(&text(host, prospect, width)));
+            render::print(&super::impact::patch(&work.plan, width));
             render::print(&super::drains::text(&work.plan.drains));
             render::print(&left_out::note(&work.plan.left_out));
         }

@@ -10,7 +10,7 @@ use lifecycle::maintenance::runtime_upgrade::{CHANGES_OF_CONTAINERD_2, leaves_co
 use lifecycle::settings::KnownNode;
 
 use super::operator::convergence;
-use super::{Command, Failure, drains, file, left_out};
+use super::{Command, Failure, drains, file, impact, left_out};
 use crate::commands::format::format;
 use crate::render::document::Document;
 use crate::render::{self, table};
@@ -68,6 +68,7 @@ fn document(plan: &Plan) -> Document {
             ("changes", Document::List(step.changes.iter().map(change).collect())),
         ];
         fields.extend(step.entry.iter().map(|entry| ("entry", Document::text(entry))));
+        fields.extend(impact::fields(plan, step));
         Document::Object(fields)
     };
     let foreign = |foreign: &Foreign| {
@@ -155,7 +156,7 @@ fn change(change: &Difference) -> Document {
 
 /// Returns the sentence for a cluster in which nothing is left to do.
 pub(super) fn all_is_well(plan: &Plan) -> &'static str {
-    match (plan.left_out.is_empty(), plan.notes.is_empty() && plan.fixed.is_empty()) {
+    match (plan.left_out.is_empty(), unapplied(plan).next().is_none()) {
         (true, true) => "All hosts are what the file says",
         (true, false) => "All hosts are what the file says, except for the notes",
         (false, true) => "The hosts that were reached are what the file says",
@@ -172,12 +173,7 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
 /// Formats the plan without the sentence that nothing is left to do.
 pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
-    let mut text = String::new();
-    for step in &plan.steps {
-        text.push_str(&format!("{:width$}  {step}\n", step.host));
-        let details = step.changes.iter().filter(|_| step.entry.is_some());
-        text.extend(details.map(|change| format!("{:width$}    {}\n", "", table::cell(&change.to_string()))));
-    }
+    let mut text = impact::steps(plan, width);
     if file.ca_cert_hash.is_some() && plan.steps.iter().any(|step| step.action == Action::Init) {
         text.push_str("\nnote: no host is a control-plane node of the cluster that caCertHash names; this creates a new one\n");
         text.extend(
@@ -201,6 +197,7 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
             file.kubernetes_version
         ));
     }
+    text.push_str(&impact::outages(plan, width));
     let runtimes =
         plan.steps.iter().filter(|step| step.action == Action::UpgradeRuntime).flat_map(|step| &step.changes);
     if runtimes
@@ -243,9 +240,12 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
         text.push_str("\nnote: a running cluster cannot change these settings of the file\n");
         text.extend(plan.fixed.iter().map(|edit| format!("  {}\n", fixed_setting(edit))));
     }
-    if !plan.notes.is_empty() {
-        text.push_str("\nnote: these changes of the file are not made\n");
-        for Note { host, field, message, help, .. } in &plan.notes {
+    let (advice, unmade): (Vec<&Note>, Vec<&Note>) = plan.notes.iter().partition(|note| note.is_advice);
+    for (heading, notes) in
+        [("these changes of the file are not made", unmade), ("for your information", advice)]
+    {
+        text.extend(notes.first().map(|_| format!("\nnote: {heading}\n")));
+        for Note { host, field, message, help, .. } in notes {
             let host = host.as_ref().map(|host| format!("{host:width$}  ")).unwrap_or_default();
             text.push_str(&format!("  {host}{field} {}\n    help: {help}\n", table::cell(message)));
         }
@@ -386,6 +386,17 @@ mod tests {
             Vec::from_iter(unapplied(&plan)),
             ["ClusterConfiguration.networking.serviceSubnet stays a, not b", "w1: zone stays a"]
         );
+    }
+
+    #[test]
+    fn advice_is_not_shown_as_a_change_that_is_not_made() {
+        let note = Note::new(None, "httpProxy", "will be used", "list them");
+        let text = |note| text(&ClusterFile::default(), &Plan { notes: vec![note], ..Plan::default() });
+        let lines = "  httpProxy will be used\n    help: list them\n";
+        let informs = "All hosts are what the file says.\n\nnote: for your information\n";
+        assert_eq!(text(note.clone().advice()), format!("{informs}{lines}"));
+        let remains = "except for the notes.\n\nnote: these changes of the file are not made\n";
+        assert!(text(note).ends_with(&format!("{remains}{lines}")));
     }
 
     #[test]

@@ -14,7 +14,7 @@ use host::{Diagnostic, Explain};
 use serde_json::{Value, json};
 
 use super::plan::steps_and_notes;
-use super::{Command, Failure, Output, drains};
+use super::{Command, Failure, Output, drains, impact};
 use crate::commands::operation;
 use crate::commands::remaining::Remaining;
 use crate::render::{self, HostLines, JsonReporter, table};
@@ -46,7 +46,11 @@ impl Story {
             Self::Lines { .. } => render::print(&steps_and_notes(file, plan)),
             Self::Events { events, .. } => {
                 for step in &plan.steps {
-                    events.on(&step.host, json!({ "event": "planned", "action": step.action }));
+                    let mut event = json!({ "event": "planned", "action": step.action });
+                    for (name, value) in impact::fields(plan, step) {
+                        event[name] = value.to_value();
+                    }
+                    events.on(&step.host, event);
                 }
                 if let Some(member) = plan.member.as_ref().filter(|_| plan.drains != DrainOutlook::default())
                 {
