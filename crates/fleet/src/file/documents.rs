@@ -1,12 +1,14 @@
 //! Validates the kubeadm documents in the cluster file. They are read as `init` reads them on a host, so that a mistake
 //! is reported with its line, and before anything is changed.
 
+mod running_cluster;
+
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::path::Path;
 
 use cluster::api::endpoint::{explain_host_port, parse_host_port};
-use cluster::api::internal::{Arg, NodeRegistration};
+use cluster::api::internal::{Arg, InitConfiguration, NodeRegistration};
 use cluster::api::version::KubernetesVersion;
 use cluster::api::{
     ConfigDocument, ConfigError, CriSockets, Documents, Experimental, GroupVersionKind, InitDraft, Old,
@@ -46,6 +48,8 @@ pub struct KubeadmDocuments {
     misshapen: Vec<Fault>,
     /// The arguments that would keep a host's kubelet from starting, by host name. A running node may have them anyway.
     refused: BTreeMap<String, Vec<Fault>>,
+    /// The version that the user's file names. A stage of an upgrade has an earlier one in `kubernetesVersion`.
+    last_version: String,
 }
 
 impl From<Vec<Json>> for KubeadmDocuments {
@@ -102,8 +106,9 @@ impl ClusterFile {
         groups::spread(&mut root);
         let documents = self.documents(path, &root);
         let unworkable = |message| Fault { place: Some(documents.source.clone()), message, suggestion: None };
-        self.kubeadm.faults = match self.interpret(&documents, host, release) {
-            Ok(messages) => messages.into_iter().map(unworkable).collect(),
+        self.kubeadm.last_version = self.kubernetes_version.clone();
+        self.kubeadm.faults = match interpret(&documents, &self.kubernetes_version, release) {
+            Ok(config) => self.objections_to(&config, host).into_iter().map(unworkable).collect(),
             Err(e) => e.faults(),
         };
         let endpoint = self.endpoint_address().filter(|endpoint| parse_host_port(endpoint).is_err());
@@ -187,30 +192,23 @@ impl ClusterFile {
         Documents { source: path.display().to_string(), documents: all }
     }
 
-    /// Reads the documents as `init` does, and returns the reasons why they cannot work on any host.
-    fn interpret(
+    /// Returns the reasons why a configuration cannot work on any host.
+    fn objections_to(&self, config: &InitConfiguration, host: &dyn Observe) -> Vec<String> {
+        self.objections(&[unworkable::checks(config), refused::checks(config)].concat(), host)
+    }
+
+    /// Returns the reasons why a kubelet of this version would not start with these arguments.
+    fn objections_of_kubelet<'a>(
         &self,
-        documents: &Documents,
+        arguments: impl Iterator<Item = (&'a String, &'a String)>,
+        version: &KubernetesVersion,
         host: &dyn Observe,
-        release: &'static Release,
-    ) -> Result<Vec<String>, ConfigError> {
-        check_known(documents, release)?;
-        let draft = InitDraft::load(documents, policy(release), &mut Vec::new())?;
-        draft.check_brackets()?;
-        let tokens = (0..draft.tokens_wanted()).filter_map(|_| BootstrapToken::generate().ok());
-        let facts = ResolveFacts {
-            system: cluster::api::System::Linux,
-            host_name: String::new(),
-            network: None,
-            cri_sockets: CriSockets::NotLookedFor,
-            new_tokens: tokens.map(Into::into).collect(),
-            kubernetes_version: Some(self.kubernetes_version.clone()),
-            discovery_file_exists: false,
-        };
-        let mut config = draft.complete(&facts, &mut Vec::new())?.into_internal()?;
-        // `refused_arguments` checks the settings of each host separately.
-        config.node_registration = NodeRegistration::default();
-        Ok(self.objections(&[unworkable::checks(&config), refused::checks(&config)].concat(), host))
+    ) -> Vec<String> {
+        let arguments =
+            arguments.map(|(name, value)| Arg { name: name.clone(), value: value.clone(), ..Arg::default() });
+        let registration =
+            NodeRegistration { kubelet_extra_args: arguments.collect(), ..NodeRegistration::default() };
+        self.objections(&refused::checks_of_node(&registration, version), host)
     }
 
     /// Finds the kubelet arguments that `init` and `join` would reject on each host.
@@ -224,14 +222,10 @@ impl ClusterFile {
             return BTreeMap::new();
         };
         let judge = |(number, spec): (usize, &HostSpec)| {
-            let arguments = spec.kubelet_extra_args.iter();
-            let arguments =
-                arguments.map(|it| Arg { name: it.name.clone(), value: it.value.clone(), ..Arg::default() });
-            let registration =
-                NodeRegistration { kubelet_extra_args: arguments.collect(), ..NodeRegistration::default() };
+            let arguments = spec.kubelet_extra_args.iter().map(|it| (&it.name, &it.value));
             let place = root.at(&format!("hosts[{number}].kubeletExtraArgs"));
             let place = place.map(|arguments| document::place(path, arguments.span));
-            let found = self.objections(&refused::checks_of_node(&registration, &version), host);
+            let found = self.objections_of_kubelet(arguments, &version, host);
             let fault = |message| Fault { place: place.clone(), message, suggestion: None };
             (spec.name.clone(), found.into_iter().map(fault).collect())
         };
@@ -247,6 +241,31 @@ impl ClusterFile {
         let errors = found.into_iter().filter(|finding| finding.severity == Severity::Error);
         errors.map(|finding| finding.message).collect()
     }
+}
+
+/// Reads the documents as `init` does.
+fn interpret(
+    documents: &Documents,
+    version: &str,
+    release: &'static Release,
+) -> Result<InitConfiguration, ConfigError> {
+    check_known(documents, release)?;
+    let draft = InitDraft::load(documents, policy(release), &mut Vec::new())?;
+    draft.check_brackets()?;
+    let tokens = (0..draft.tokens_wanted()).filter_map(|_| BootstrapToken::generate().ok());
+    let facts = ResolveFacts {
+        system: cluster::api::System::Linux,
+        host_name: String::new(),
+        network: None,
+        cri_sockets: CriSockets::NotLookedFor,
+        new_tokens: tokens.map(Into::into).collect(),
+        kubernetes_version: Some(version.into()),
+        discovery_file_exists: false,
+    };
+    let mut config = draft.complete(&facts, &mut Vec::new())?.into_internal()?;
+    // `refused_arguments` checks the settings of each host separately.
+    config.node_registration = NodeRegistration::default();
+    Ok(config)
 }
 
 /// Returns the policy with which `kubewright init` reads its configuration.

@@ -31,8 +31,7 @@ impl<O: Operator> Convergence<'_, O> {
     /// Returns the connections, the state of the hosts, and the plan.
     pub fn compare<'f>(&self, arrival: Arrival<'f>) -> Result<(Fleet<'f>, FleetState, Plan), FleetError> {
         let file = arrival.fleet.file;
-        // Validate only for a new cluster: a running one already works with its settings, even if they would be rejected
-        // today.
+        // A running cluster already works with its settings, even if they would be rejected today.
         if !arrival.hosts.values().any(|(found, _)| found.node.is_some()) {
             file.check_new_cluster(self.path)?;
             file.check_pod_range(self.path, 0)?;
@@ -41,6 +40,16 @@ impl<O: Operator> Convergence<'_, O> {
         let plan = plan(file, &seen)?;
         if plan.steps.iter().any(|step| step.action == Action::ConfigureCluster) {
             file.check_new_settings(self.path)?;
+        }
+        file.check_changes(self.path, &seen.settings, self.context.host)?;
+        let hosts = file.hosts_by_name();
+        for node in &seen.nodes {
+            let spec = hosts.get(node.name.as_str()).copied();
+            if let (Some(spec), Some(own), Ok(running)) =
+                (spec, seen.own.get(&node.name), node.version.parse())
+            {
+                file.check_kubelet_upgrade(self.path, (spec, &running), &own.arguments, self.context.host)?;
+            }
         }
         fleet.try_ways(&seen, &plan)?;
         let running = plan.member.as_ref().map(|_| &seen.cluster);

@@ -84,6 +84,8 @@ pub struct SettingChanges {
     pub fixed: Vec<Edit>,
     /// The complete new configuration, as kubeadm documents.
     pub documents: String,
+    /// The configuration that the cluster has now, in the same form.
+    pub present: String,
     /// The new ClusterConfiguration alone.
     #[serde(skip)]
     pub cluster: String,
@@ -152,8 +154,9 @@ pub async fn compare_settings(context: Context<'_>, wanted: &[Value]) -> Result<
     let changes_kube_proxy = edits.iter().any(|edit: &Edit| edit.place == KUBE_PROXY);
     let kube_proxy = after.iter().find(|(kind, _)| *kind == KUBE_PROXY && changes_kube_proxy);
     let kube_proxy = kube_proxy.map(|(_, document)| yaml::to_string(document));
-    let documents = after.iter().map(|(_, document)| format!("---\n{}", yaml::to_string(document))).collect();
-    Ok(SettingChanges { edits, fixed, documents, cluster: merged.cluster, kube_proxy, is_news })
+    let [documents, present] = [&after, &present]
+        .map(|all| all.iter().map(|(_, document)| format!("---\n{}", yaml::to_string(document))).collect());
+    Ok(SettingChanges { edits, fixed, documents, present, cluster: merged.cluster, kube_proxy, is_news })
 }
 
 /// Marks the nodes that need these changes, and records the file's documents.
