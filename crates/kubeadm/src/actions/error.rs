@@ -261,8 +261,7 @@ impl Explain for ChangeError {
                 Some("read the kubelet's log: journalctl -u kubelet -n 50 --no-pager".into())
             }
             Self::KubeletSettings { .. } => Some(
-                "correct them in the file of the cluster, or with: kubectl -n kube-system edit configmap kubelet-config"
-                    .into(),
+                "correct them in the cluster file, or without one in the ConfigMap kubelet-config".into(),
             ),
             Self::ComponentsUnhealthy { .. } => Some(
                 "check the component's container (crictl ps -a) and its log, then run the same command again"
@@ -274,7 +273,9 @@ impl Explain for ChangeError {
             }
             Self::PkiFile { source, .. } => {
                 let detail = source.detail().map(|detail| format!("{detail}; ")).unwrap_or_default();
-                Some(format!("{detail}correct the file, or restore it from a backup, then run the command again"))
+                Some(format!(
+                    "{detail}correct the file, or restore it from a backup, then run the command again"
+                ))
             }
             Self::ExistingKubeconfig(_) => {
                 Some("correct or delete the file, then run the command again".into())

@@ -235,8 +235,8 @@ impl Inputs<'_> {
             cri_socket: registration.cri_socket.clone(),
             cgroup_driver: None,
             manifests: self.manifests(control_plane),
-            remedy: "correct the cluster configuration (kubectl -n kube-system edit configmap kubeadm-config) or the patches; if only \
-                     the old manifest has the argument, drop it with --manifest-edits=drop",
+            remedy: "correct the patches, or the ClusterConfiguration: in the cluster file, or without one in the ConfigMap kubeadm-config; \
+                     if only the old manifest has the argument, drop it with --manifest-edits=drop",
             ignored: IgnoredChecks::new(&registration.ignore_preflight_errors),
         };
         let step =
