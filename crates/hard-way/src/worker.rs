@@ -129,8 +129,11 @@ fn range_of_nodes(kube_proxy: &Map<String, Value>, address: IpAddr) -> Option<&s
     ranges.find(|range| Subnet::parse(range).is_some_and(|range| range.contains(address)))
 }
 
+/// A loopback address leads to a proxy, which the worker lacks.
 fn server_of_administrator(host: &dyn Observe) -> Option<String> {
-    kubeconfig(host, ADMIN_KUBECONFIG)?.current_server().map(str::to_owned)
+    let is_shared =
+        |server: &&str| !server.starts_with("https://127.") && !server.starts_with("https://[::1]");
+    kubeconfig(host, ADMIN_KUBECONFIG)?.current_server().filter(is_shared).map(str::to_owned)
 }
 
 /// The user's fields for the kubelet and for kube-proxy.
