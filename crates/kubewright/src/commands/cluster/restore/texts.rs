@@ -48,7 +48,7 @@ pub(super) fn consequences(proposal: &Proposal<'_, Fetched<'_>>) -> String {
             table::cell(&moved.to)
         )
     }));
-    lines.push("Then the file is applied, and empty hosts join.".into());
+    lines.push("Then the file is applied, except for its manifests, and empty hosts join.".into());
     lines.extend(target(file).map(|target| match (&course.twin_of, wish.backups) {
         (None, _) => format!("At the end, the cluster takes over the backups in {target}."),
         (Some(_), BackupWish::Practice) => format!("This is a practice run: the cluster sends no backups, and nothing is written to {target}."),
