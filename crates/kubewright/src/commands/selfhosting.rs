@@ -16,7 +16,7 @@ use crate::render::{self, table};
 /// The consequences of a pivot, shown in the confirmation prompt.
 const CONSEQUENCES: &str = "\
 The control plane of this node will run in Pods of DaemonSets instead of static Pods. This is an experiment:
-- Nobody supports such a cluster, and it cannot be upgraded before it goes back to static Pods.
+- Nobody supports such a cluster. It takes no scheduled backups, and cannot be upgraded, before it goes back to static Pods.
 - After a restart of the node, a service must start the API server: kubewright-selfhosting, which this command
   installs on hosts with systemd. On others, run: kubewright alpha selfhosting recover
 - The Pods read certificates and kubeconfig files on the node (hostPath), or in Secrets with

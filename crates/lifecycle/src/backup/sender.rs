@@ -69,7 +69,9 @@ impl<'a> Sender<'a> {
         key: &'a BackupKey,
     ) -> Result<Self, BackupError> {
         let has_member = || EtcdMemberHost::observe_any(context.host).map(|member| member.is_some());
-        if !(this_node::has_control_plane(context.host) || target.is_local() && has_member()?) {
+        // Without the API server's manifest, a control-plane node does not find its keys. Such backups must not replace whole ones.
+        let may_be_etcd_host = target.is_local() && !this_node::has_control_plane_files(context.host);
+        if !(this_node::has_control_plane(context.host) || may_be_etcd_host && has_member()?) {
             return Err(SealError::NoControlPlane.into());
         }
         Operation::EtcdSend.check(context).await?;

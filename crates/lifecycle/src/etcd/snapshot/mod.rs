@@ -94,7 +94,8 @@ pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, 
     let key_of = |part: Encrypted| {
         key.as_ref().filter(|_| encrypted == Some(part) || encrypted == Some(Encrypted::All))
     };
-    let has_files = key_of(Encrypted::Pki).is_some() || key.is_some() && this_node::has_control_plane(host);
+    let has_files =
+        key_of(Encrypted::Pki).is_some() || key.is_some() && this_node::has_control_plane_files(host);
     let kept = if has_files { node_files(context).await? } else { Vec::new() };
     let beside = key_of(Encrypted::Pki).map(|key| sealed::seal(&kept, key.certificate_key())).transpose()?;
     let files: Vec<SavedFile> = kept.iter().map(Kept::saved).collect();

@@ -69,7 +69,9 @@ impl Explain for SealError {
             ),
             Self::Sealed { .. } => Some("use the key that was printed when the snapshot was saved".into()),
             Self::Missing { .. } => Some("check the path, or copy the file to this host".into()),
-            Self::NoControlPlane => Some("run the command on a control-plane node".into()),
+            Self::NoControlPlane => Some(
+"run the command on a control-plane node; if this is one, restore its static Pods first: kubewright doctor --fix, or on a \
+                 self-hosted node: kubewright alpha selfhosting unpivot".into()),
             _ => self.inner()?.help(),
         }
     }
