@@ -186,6 +186,9 @@ impl ClusterFile {
             if creating.get("localAPIEndpoint").is_none() {
                 creating["localAPIEndpoint"] = json!({ "advertiseAddress": OWN_ADDRESS });
             }
+            if let Some(patches) = &founder.patches {
+                creating["patches"] = json!({ "directory": patches.directory.display().to_string() });
+            }
             all.push(document_of(node(&creating, place)));
         }
         all.sort_by_key(|document| document.gvk.to_string());

@@ -153,6 +153,20 @@ mod tests {
     }
 
     #[test]
+    fn anonymous_access_may_end_if_patches_change_the_probes() {
+        let document =
+            "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.37.0\n";
+        let documents =
+            format!("{document}apiServer: {{extraArgs: [{{name: anonymous-auth, value: 'false'}}]}}\n");
+        let changes = SettingChanges { present: document.into(), documents, ..SettingChanges::default() };
+        let (mut file, mut host) = (file(""), FakeHost::ready());
+        host.file("/patches/kube-apiserver.yaml", "livenessProbe: {}");
+        assert_eq!(messages(file.check_changes(Path::new("c"), &changes, &host)).len(), 1);
+        file.hosts[0].patches = Some(Path::new("/patches").to_path_buf().into());
+        assert_eq!(messages(file.check_changes(Path::new("c"), &changes, &host)), [""; 0]);
+    }
+
+    #[test]
     fn what_the_next_version_has_removed_must_leave_before_the_upgrade() {
         for after in [REMOVED, ""] {
             let found = faults("v1.36.0", REMOVED, after);
