@@ -1,7 +1,7 @@
 //! The common form in which every error is reported, as text or as JSON.
 
 use std::error::Error;
-use std::io;
+use std::{fmt, io};
 
 use serde::Serialize;
 
@@ -50,6 +50,18 @@ pub struct Fault {
     /// What was probably meant.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<String>,
+}
+
+impl Fault {
+    /// A fault that has no place.
+    pub fn new(message: impl Into<String>) -> Self {
+        Self { place: None, message: message.into(), suggestion: None }
+    }
+
+    /// A fault at a place, such as a file or a host.
+    pub fn at(place: impl fmt::Display, message: impl Into<String>) -> Self {
+        Self { place: Some(place.to_string()), ..Self::new(message) }
+    }
 }
 
 /// Implemented by errors whose cause is understood.
