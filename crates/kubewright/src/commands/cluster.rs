@@ -20,7 +20,6 @@ mod rotate_ca;
 mod rotate_key;
 mod sockets;
 mod status;
-mod still_needed;
 mod story;
 
 use std::collections::BTreeSet;

@@ -1,139 +1,85 @@
-//! `cluster up`, `scale` and `down`: a provider creates the machines of a cluster, which become hosts in its file.
-//!
-//! A provider finds machines by a name that anyone can assign. So a new cluster gets a unique name, the file lists
-//! machines from before they are created until they are deleted, and any other machine that the provider lists has to
-//! prove that it belongs to the cluster.
+//! The terminal's side of `cluster up`, `scale` and `down`: their flags, prompts and output.
 
-mod arrival;
-mod batches;
-mod clouds;
-mod departure;
-mod listed;
+use std::path::Path;
 
-use std::path::{Path, PathBuf};
-
-use cluster::artifacts::layout::THIS_PROGRAM;
 use fleet::FleetError;
-use fleet::file::record::FileRecord;
-use fleet::file::{MachineProvider, Role};
-use fleet::operations::machines::provider::cloud::Cloud;
-use fleet::operations::machines::provider::{Machine, Provider};
-use pki::BootstrapToken;
+use fleet::file::ClusterFile;
+use fleet::operations::machines::provider::{Machine, names_of};
+use fleet::operations::machines::{
+    DownRequest, ForeignMachines, MachineChange, MachineOperator, MachineOutcome, MachineProposal,
+    ProvidedCluster, UpRequest,
+};
+use fleet::plan::DrainOutlook;
+use host::Code;
+use pki::RandomnessError;
+use serde_json::{Value, json};
 
-use super::{confirm, usage};
+use super::operator::{Terminal, convergence};
+use super::{batches, confirm, drains, parse, refuse_empty, usage};
 use crate::cli::names;
+use crate::commands::bundle::{file_name, version_at_hand};
 use crate::commands::system::{IS_MAC, needs_linux};
 use crate::commands::{Command, Failure};
 
-pub(super) use arrival::{scale, up};
-pub(super) use departure::down;
-
 const FILE: &str = "cluster.yaml";
-/// The name of the provider that is built into this program.
-const LOCAL: &str = "local";
-/// The length limit for the stem of a cluster's name. A provider may use the name in those of machines, networks and
-/// tags.
-const LONGEST_NAME: usize = 23;
 
-fn path(command: &Command<'_>) -> PathBuf {
-    command.invocation.positionals.first().map_or_else(|| PathBuf::from(FILE), PathBuf::from)
-}
-
-/// Reads the file of a cluster whose machines a provider has created.
-fn existing(command: &Command<'_>) -> Result<(FileRecord, MachineProvider), Failure> {
-    let path = path(command);
-    let missing = || {
-        let help = "create a cluster first: kubewright cluster up --help";
-        usage(format!("{} does not exist", path.display()), help)
-    };
-    let record = FileRecord::read(command.context, &path)?.ok_or_else(missing)?;
-    let provider = record.hosts()?.provider().ok_or_else(|| {
-        let message =
-            format!("{} names no provider, so its machines are not made by Kubewright", path.display());
-        usage(message, "change the hosts in the file, and run: kubewright cluster apply")
-    })?;
-    Ok((record, available(provider)?))
-}
-
-/// Refuses the built-in provider on a Mac, because its machines are Linux namespaces.
-fn available(provider: MachineProvider) -> Result<MachineProvider, Failure> {
-    if IS_MAC && provider.program == LOCAL { Err(needs_linux("--provider local")) } else { Ok(provider) }
-}
-
-/// Returns the provider of the cluster file at `path`.
-fn open(path: &Path, provider: &MachineProvider) -> Provider {
-    let words = match provider.program.as_str() {
-        LOCAL => [THIS_PROGRAM, "dev", "provider"].map(str::to_owned).to_vec(),
-        _ if Cloud::of(provider).is_some() => vec![clouds::program(path, provider).display().to_string()],
-        program => vec![program.to_owned()],
-    };
-    Provider { words, cluster: provider.cluster.clone() }
-}
-
-/// Returns the provider and the cluster's name there, from the file or else from `--provider`. Only for a new cluster does the name of
-/// a cloud mean its module; otherwise it is the name of a program.
-fn chosen(
-    command: &Command<'_>,
-    path: &Path,
-    provider: Option<MachineProvider>,
-    is_new: bool,
-) -> Result<MachineProvider, Failure> {
-    let named = command.invocation.flags.string(names::PROVIDER);
-    let is_named = |provider: &MachineProvider| {
-        named == provider.program || Cloud::of(provider).is_some_and(|cloud| cloud.name == named)
-    };
-    match provider {
-        Some(provider) if named.is_empty() || is_named(&provider) => available(provider),
-        Some(provider) => Err(usage(
-            format!("the machines of this cluster are made by {}", provider.program),
-            "leave out --provider",
-        )),
-        None if named.is_empty() => {
-            let help = "add --provider with aws, gce, a program, or local for test machines on this host";
-            Err(usage("nobody is named who makes the machines", help))
-        }
-        None => match Cloud::named(named).filter(|_| is_new) {
-            Some(cloud) => Ok(cloud.provider(&new_name(path)?)),
-            None => available(MachineProvider { program: named.to_owned(), cluster: new_name(path)? }),
-        },
-    }
-}
-
-/// Generates a unique cluster name. The file name alone is not enough, because many directories have the same one.
-fn new_name(path: &Path) -> Result<String, Failure> {
-    let stem = path.file_stem().and_then(|name| name.to_str()).unwrap_or_default().to_lowercase();
-    let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '-' };
-    let stem: String = stem.chars().map(plain).take(LONGEST_NAME).collect();
-    let stem = Some(stem.trim_matches('-')).filter(|stem| !stem.is_empty()).unwrap_or("cluster");
-    // The id of a new token supplies six random letters and digits.
-    let random = BootstrapToken::generate()
-        .map_err(|e| Failure::plain(host::Code("host.randomness"), e.to_string(), None))?;
-    Ok(format!("{stem}-{}", random.id()))
-}
-
-/// Returns `count` numbered machines of this role in the zone. Fails before any is created if they could not become
-/// nodes.
-fn machines(command: &Command<'_>, role: Role, count: usize) -> Result<Vec<Machine>, Failure> {
+pub(super) fn up(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
-    let given = |name| Some(flags.string(name).to_owned()).filter(|text: &String| !text.is_empty());
-    let short = if role == Role::ControlPlane { "cp" } else { "w" };
-    let zone = given(names::ZONE);
-    let name = |number: usize| match &zone {
-        Some(zone) => format!("{}-{short}{number}", zone.to_lowercase()),
-        None => format!("{short}{number}"),
+    let convergence = convergence(command, path(command), batches(command)?);
+    let outcome =
+        ProvidedCluster::open_or_begin(convergence, flags.string(names::PROVIDER))?.up(&UpRequest {
+            place: place(command),
+            control_planes: count(command, names::CONTROL_PLANES)?,
+            workers: count(command, names::WORKERS)?,
+            uses_existing_control_plane: flags.bool(names::USE_EXISTING_CONTROL_PLANE),
+            control_plane_address: flags.string(names::CONTROL_PLANE_ADDRESS),
+            is_dry_run: flags.bool(names::DRY_RUN),
+        })?;
+    report(command, outcome);
+    Ok(())
+}
+
+pub(super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
+    let flags = &command.invocation.flags;
+    // A missing number must not mean zero workers.
+    if !flags.changed(names::WORKERS) {
+        return Err(usage("the number of workers is missing", "add it, for example: --workers 2"));
+    }
+    let cluster = ProvidedCluster::open(convergence(command, path(command), batches(command)?))?;
+    let workers = count(command, names::WORKERS)?;
+    report(command, cluster.scale(&place(command), workers, &flags.list(names::EXCEPT))?);
+    Ok(())
+}
+
+pub(super) fn down(command: &Command<'_>) -> Result<(), Failure> {
+    let flags = &command.invocation.flags;
+    let cluster = ProvidedCluster::open(convergence(command, path(command), None))?;
+    let zone = flags.string(names::ZONE);
+    refuse_empty(command, names::ZONE, zone.is_empty())?;
+    let outcome = cluster.down(&DownRequest {
+        zone,
+        except: &flags.list(names::EXCEPT),
+        keeps_control_plane: flags.bool(names::USE_EXISTING_CONTROL_PLANE),
+        allows_quorum_loss: flags.bool(names::ALLOW_QUORUM_LOSS),
+    })?;
+    report(command, outcome);
+    Ok(())
+}
+
+fn path<'a>(command: &'a Command<'_>) -> &'a Path {
+    Path::new(command.invocation.positionals.first().map_or(FILE, String::as_str))
+}
+
+/// Reads `--zone`, `--region` and `--subnet`.
+fn place(command: &Command<'_>) -> Machine {
+    let given = |name| {
+        Some(command.invocation.flags.string(name).to_owned()).filter(|text: &String| !text.is_empty())
     };
-    let machine = |number| Machine {
-        name: name(number),
-        role,
-        zone: zone.clone(),
+    Machine {
+        zone: given(names::ZONE),
         region: given(names::REGION),
         subnet: given(names::SUBNET),
         ..Machine::default()
-    };
-    let machines: Vec<Machine> = (1..=count).map(machine).collect();
-    match machines.first().and_then(|machine| machine.host().fault()) {
-        Some(message) => Err(usage(message, "choose another --zone or --region")),
-        None => Ok(machines),
     }
 }
 
@@ -143,33 +89,115 @@ fn count(command: &Command<'_>, name: names::Name<i32>) -> Result<usize, Failure
         .map_err(|_| usage(format!("--{name} must not be negative"), "kubewright cluster up --help"))
 }
 
-fn failed(e: FleetError) -> Failure {
-    Failure::of(&e)
+fn report(command: &Command<'_>, outcome: MachineOutcome<Value>) {
+    let deleted = |mut report: Value, machines: &[Machine]| {
+        let names: Vec<&str> = machines.iter().map(|machine| machine.name.as_str()).collect();
+        (report["result"], report["changed"], report["deleted"]) = ("done".into(), true.into(), names.into());
+        report
+    };
+    match outcome {
+        MachineOutcome::DryRun(provider, machines) => {
+            let request = json!({ "cluster": provider.cluster, "machines": machines });
+            let text = format!("{} create\n{request:#}\n", provider.program);
+            command.report(&text, json!({ "result": "dry-run", "changed": false, "request": request }));
+        }
+        MachineOutcome::Joined(report) => command.report("", report),
+        MachineOutcome::JoinedInBatches(reports) => {
+            let done = steps_of(&reports);
+            let changed = !done.is_empty();
+            let result = if changed { "done" } else { "already-done" };
+            command.report("", json!({ "result": result, "changed": changed, "done": done, "failed": [] }));
+        }
+        MachineOutcome::Removed(report, machines) => {
+            let text = format!("The machines are gone: {}\n", names_of(&machines));
+            command.report(&text, deleted(report, &machines));
+        }
+        MachineOutcome::ClusterDeleted(machines) => {
+            command.report(
+                "The cluster is deleted, and its machines are gone.\n",
+                deleted(json!({}), &machines),
+            );
+        }
+        MachineOutcome::NothingToDelete { foreign } => {
+            let text = format!("There is no such machine.{}\n", line_of_foreign(&foreign));
+            command.report(&text, json!({ "result": "already-done", "changed": false }));
+        }
+    }
 }
 
-fn agree(command: &Command<'_>, what: &str) -> Result<(), Failure> {
-    command.context.say(what);
-    confirm(command)
+/// Returns the finished steps of all batches.
+fn steps_of(reports: &[Value]) -> Vec<&Value> {
+    reports.iter().filter_map(|report| report["done"].as_array()).flatten().collect()
 }
 
-fn names_of<'a>(machines: impl IntoIterator<Item = &'a Machine>) -> String {
-    machines.into_iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>().join(", ")
-}
-
-/// Returns those of the machines that the file does not list. Someone with a newer copy of the file has added them.
-fn unnamed<'a>(
-    record: &FileRecord,
-    machines: impl IntoIterator<Item = &'a Machine>,
-) -> Result<Vec<Machine>, Failure> {
-    let hosts = record.hosts()?;
-    let is_unnamed = |machine: &&Machine| hosts.names().all(|name| name != machine.name);
-    Ok(machines.into_iter().filter(is_unnamed).cloned().collect())
-}
-
-/// Returns a line for the prompt that names the machines which the file does not list.
-fn beyond(path: &Path, unnamed: &[Machine]) -> String {
-    match unnamed {
+fn line_of_foreign(machines: &[Machine]) -> String {
+    match machines {
         [] => String::new(),
-        unnamed => format!("\n{} does not name: {}", path.display(), names_of(unnamed)),
+        foreign => format!("\nThese are of another cluster, and stay: {}", names_of(foreign)),
+    }
+}
+
+impl MachineOperator for Terminal<'_> {
+    fn parse(&self, text: &str) -> Result<ClusterFile, Failure> {
+        parse(self.command, self.path, text)
+    }
+
+    fn require_local_provider(&self) -> Result<(), Failure> {
+        if IS_MAC { Err(needs_linux("--provider local")) } else { Ok(()) }
+    }
+
+    fn version_and_bundle(&self) -> (String, String) {
+        let named = self.command.invocation.flags.string(names::BUNDLE);
+        let version = version_at_hand(self.command.context.host, named);
+        let bundle = if named.is_empty() { file_name(&version) } else { named.to_owned() };
+        (version, bundle)
+    }
+
+    fn prompts(&self) -> bool {
+        !self.command.invocation.flags.bool(names::YES)
+    }
+
+    fn show_losses(&self, outlook: &DrainOutlook) {
+        let notes = drains::text(outlook);
+        if !notes.is_empty() {
+            self.command.context.say(notes.trim_start());
+        }
+    }
+
+    fn confirm_machines(&self, proposal: &MachineProposal<'_>) -> Result<(), Failure> {
+        let names = names_of(proposal.machines);
+        let question = match proposal.change {
+            MachineChange::Create => format!("Create the machines {names}, and make them nodes."),
+            MachineChange::Scale => format!("These machines are to be nodes: {names}"),
+            MachineChange::Remove => format!("Empty and delete the machines {names}."),
+            MachineChange::DeleteCluster => {
+                format!("Delete the whole cluster with all its data, and the machines {names}.")
+            }
+        };
+        let unlisted = match proposal.unlisted {
+            [] => String::new(),
+            unlisted => format!("\n{} does not name: {}", self.path.display(), names_of(unlisted)),
+        };
+        self.command.context.say(question + &unlisted + &line_of_foreign(proposal.foreign));
+        confirm(self.command)
+    }
+
+    fn end_after_batches(&self, reports: &[Value], error: FleetError) -> Failure {
+        Failure { came_to: json!({ "done": steps_of(reports), "failed": [] }), ..error.into() }
+    }
+}
+
+impl From<ForeignMachines> for Failure {
+    fn from(ForeignMachines { faults, help }: ForeignMachines) -> Self {
+        let message = "these machines are not known as machines of this cluster, and are left alone";
+        let mut failure = Self::refused(Code("cluster.foreign-machines"), message, &help);
+        failure.diagnostic.faults = faults;
+        failure
+    }
+}
+
+impl From<RandomnessError> for Failure {
+    fn from(error: RandomnessError) -> Self {
+        Self::plain(Code("host.randomness"), error.to_string(), None)
     }
 }

@@ -35,7 +35,7 @@ const UNTRIED_FILES: &str = "One node gets the untried files first, and goes bac
 /// The user who has run a command on a cluster file.
 pub(super) struct Terminal<'a> {
     pub(super) command: &'a Command<'a>,
-    path: &'a Path,
+    pub(super) path: &'a Path,
 }
 
 /// Returns the operation that brings hosts in line with the file at `path`.

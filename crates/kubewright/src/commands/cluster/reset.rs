@@ -2,14 +2,15 @@
 
 use fleet::FleetError;
 use fleet::observed::FleetState;
+use fleet::operations::machines::still_needed::refuse_half;
 use fleet::plan::teardown;
 use fleet::run::supply::Supplies;
 use fleet::run::{HostEvent, Order};
 
 use super::operator::identity;
-use super::still_needed::refuse_half;
 use super::story::Story;
 use super::{Command, Failure, Output, confirm, connect, file, holder, waits};
+use crate::cli::names;
 use crate::render;
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
@@ -31,7 +32,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     // A broken cluster cannot list its nodes, and can still be deleted.
     let nodes = fleet.nodes(&hosts).unwrap_or_default();
-    refuse_half(command, &path, &nodes, |name| file.hosts.iter().any(|host| host.name == name))?;
+    if !command.invocation.flags.bool(names::ALLOW_QUORUM_LOSS) {
+        refuse_half(&path, &nodes, |name| file.hosts.iter().any(|host| host.name == name))?;
+    }
     if command.output == Output::Text {
         let names: Vec<&str> = shown.steps.iter().map(|step| step.host.as_str()).collect();
         render::print(&format!(

@@ -13,6 +13,7 @@ use host::files::FileSpec;
 use super::{Answer, Machine};
 use crate::FleetError;
 use crate::file::{MachineProvider, Role};
+use crate::operations::machines::refusal::usage;
 
 /// A cloud that `--provider` can name for a new cluster.
 #[derive(Debug)]
@@ -147,10 +148,7 @@ impl Cloud {
             return Err(usage(format!("{zone:?} is not a zone of {}", self.name), self.zone_help()));
         };
         if !zone.starts_with(region) {
-            return Err(usage(
-                format!("zone {zone} is not in the region {region}"),
-                "leave out --region".into(),
-            ));
+            return Err(usage(format!("zone {zone} is not in the region {region}"), "leave out --region"));
         }
         match existing.iter().find_map(|machine| machine.region.as_deref().filter(|other| *other != region)) {
             Some(other) => Err(usage(
@@ -216,10 +214,6 @@ impl Cloud {
 
 fn subnet_of(machine: &Machine) -> Option<Subnet> {
     Subnet::parse(machine.subnet.as_deref()?)
-}
-
-fn usage(reason: String, help: String) -> FleetError {
-    FleetError::Usage { reason, help }
 }
 
 #[cfg(test)]

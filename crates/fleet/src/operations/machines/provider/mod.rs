@@ -16,6 +16,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
+use super::refusal::{refused, usage};
 use crate::FleetError;
 use crate::file::{Argument, HostSpec, Role, Ssh};
 
@@ -81,6 +82,28 @@ impl Machine {
             ..HostSpec::default()
         }
     }
+
+    /// Returns `count` numbered machines of this role, in the place of this one. Fails if they could not become nodes.
+    pub(super) fn numbered(&self, role: Role, count: usize) -> Result<Vec<Self>, FleetError> {
+        let short = if role == Role::ControlPlane { "cp" } else { "w" };
+        let prefix = self.zone.as_ref().map(|zone| zone.to_lowercase() + "-").unwrap_or_default();
+        let machine = |number| Self { name: format!("{prefix}{short}{number}"), role, ..self.clone() };
+        let machines: Vec<Self> = (1..=count).map(machine).collect();
+        match machines.first().and_then(|machine| machine.host().fault()) {
+            Some(reason) => Err(usage(reason, "choose another --zone or --region")),
+            None => Ok(machines),
+        }
+    }
+}
+
+/// Returns the names of the machines, for a message.
+pub fn names_of(machines: &[Machine]) -> String {
+    machines.iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>().join(", ")
+}
+
+/// Whether one of the machines has this name.
+pub(super) fn includes(machines: &[Machine], name: &str) -> bool {
+    machines.iter().any(|machine| machine.name == name)
 }
 
 /// What a provider answers.
@@ -186,7 +209,7 @@ impl Provider {
     /// Lists the machines until the wanted ones among them have an address.
     fn wait_for_addresses(&self, wanted: &[Machine], mut answer: Answer) -> Result<Answer, FleetError> {
         let begin = Instant::now();
-        let is_wanted = |machine: &&Machine| wanted.iter().any(|it| it.name == machine.name);
+        let is_wanted = |machine: &&Machine| includes(wanted, &machine.name);
         while let Some(silent) =
             answer.machines.iter().filter(|machine| machine.ssh.is_none()).find(is_wanted)
         {
@@ -242,11 +265,12 @@ impl Provider {
         if !output.status.success() {
             let answer: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
             if let Some(reason) = answer.get("refused").and_then(Value::as_str) {
-                return Err(FleetError::Refused {
-                    code: Code("cluster.provider"),
-                    reason: format!("`{} {verb}` refused: {reason}", self.words.join(" ")),
-                    help: "fix the cause, and run the command again".into(),
-                });
+                let reason = format!("`{} {verb}` refused: {reason}", self.words.join(" "));
+                return Err(refused(
+                    Code("cluster.provider"),
+                    reason,
+                    "fix the cause, and run the command again",
+                ));
             }
             let said = String::from_utf8_lossy(&output.stderr);
             let last = said.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("it gave no reason");

@@ -6,22 +6,21 @@ use std::path::Path;
 use host::{Code, ShellWord};
 use lifecycle::settings::KnownNode;
 
-use crate::cli::names;
-use crate::commands::{Command, Failure};
+use super::refusal::refused;
+use crate::FleetError;
 
 const CODE: Code = Code("cluster.still-needed");
 const ANYWAY: &str = "if nobody needs the cluster any more, add --allow-quorum-loss";
 
 /// Refuses to delete hosts if the cluster has control-plane nodes besides them.
-pub(super) fn refuse_half(
-    command: &Command<'_>,
+pub fn refuse_half(
     path: &Path,
     nodes: &[KnownNode],
     is_going: impl Fn(&str) -> bool,
-) -> Result<(), Failure> {
+) -> Result<(), FleetError> {
     let is_staying = |node: &&KnownNode| node.is_control_plane && !is_going(&node.name);
     let staying: Vec<&str> = nodes.iter().filter(is_staying).map(|node| node.name.as_str()).collect();
-    if staying.is_empty() || is_given_up(command) {
+    if staying.is_empty() {
         return Ok(());
     }
     let message =
@@ -32,21 +31,17 @@ pub(super) fn refuse_half(
         path.display(),
         staying.iter().map(remove).collect::<Vec<_>>().join(" && ")
     );
-    Err(Failure::refused(CODE, message, &help))
+    Err(refused(CODE, message, help))
 }
 
 /// Refuses to delete hosts if these control-plane hosts cannot list the nodes of the cluster.
-pub(super) fn refuse_unknown(command: &Command<'_>, silent: &[&str]) -> Result<(), Failure> {
-    if silent.is_empty() || is_given_up(command) {
+pub(super) fn refuse_unknown(silent: &[&str]) -> Result<(), FleetError> {
+    if silent.is_empty() {
         return Ok(());
     }
     let message = format!(
         "nobody knows whether the cluster has other control-plane nodes: its API server cannot be asked on {}",
         silent.join(", ")
     );
-    Err(Failure::refused(CODE, message, &format!("start these machines; {ANYWAY}")))
-}
-
-fn is_given_up(command: &Command<'_>) -> bool {
-    command.invocation.flags.bool(names::ALLOW_QUORUM_LOSS)
+    Err(refused(CODE, message, format!("start these machines; {ANYWAY}")))
 }
