@@ -7,7 +7,7 @@ SECTIONS {
         *(.text.*ZN3dev* .text.*$dev..*)
         *(.text.*11conformance* .text.*conformance..* .text.*regex* .text.*aho_corasick*)
         *(.text.*11selfhosting* .text.*selfhosting..* .text.*8hard_way* .text.*hard_way..*)
-        *(.text.*5zones* .text.*zones..* .text.*15simulated_nodes* .text.*simulated_nodes..*)
+        *(.text.*5zones* .text.*zones..* .text.*9importers* .text.*importers..* .text.*15simulated_nodes* .text.*simulated_nodes..*)
         *(.text.*8commands7cluster* .text.*8commands3dev* .text.*8commands6doctor* .text.*8commands6status*)
         *(.text.*8commands4etcd* .text.*8commands4node* .text.*8commands8endpoint* .text.*8commands6bundle*)
         *(.text.*7kubeadm7upgrade* .text.*7kubeadm7actions7bundled* .text.*7kubeadm7network* .text.*libunwind*)

@@ -17,7 +17,7 @@ use kubeadm::notes::Note;
 use sources::{code_of, sources};
 
 /// `cluster`, which defines these names, and the crates that use it.
-const CRATES: [&str; 10] = [
+const CRATES: [&str; 11] = [
     "cluster",
     "kubeadm",
     "lifecycle",
@@ -25,6 +25,7 @@ const CRATES: [&str; 10] = [
     "conformance",
     "selfhosting",
     "hard-way",
+    "importers",
     "zones",
     "simulated-nodes",
     "kubewright",

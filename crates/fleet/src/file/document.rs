@@ -5,7 +5,7 @@ use std::path::Path;
 use host::diagnostic::Fault;
 use host::{Observe, TEXT_LIMIT};
 use kubeadm::config::user_file;
-pub(crate) use kubeadm::config::user_file::place;
+pub use kubeadm::config::user_file::place;
 use yaml::{Document, Value};
 
 use crate::FleetError;
@@ -18,16 +18,13 @@ pub fn load(host: &dyn Observe, path: &Path) -> Result<Option<String>, FleetErro
 }
 
 /// Returns the error for a file with one fault.
-pub(crate) fn refused(path: &Path, place: String, message: impl Into<String>) -> FleetError {
+pub fn refused(path: &Path, place: String, message: impl Into<String>) -> FleetError {
     let fault = Fault { place: Some(place), message: message.into(), suggestion: None };
     FleetError::File { path: path.into(), faults: vec![fault] }
 }
 
 /// Parses a file, and returns its YAML documents that are not empty.
-pub(crate) fn read_all(
-    path: &Path,
-    text: &str,
-) -> Result<impl Iterator<Item = Document> + use<>, FleetError> {
+pub fn read_all(path: &Path, text: &str) -> Result<impl Iterator<Item = Document> + use<>, FleetError> {
     let documents = yaml::parse_documents(text).map_err(|e| {
         let message = e.to_string();
         let Some(span) = e.span() else { return refused(path, path.display().to_string(), message) };

@@ -46,7 +46,7 @@ pub fn from_addresses(control_planes: &[String], workers: &[String], login: &Log
 }
 
 /// Returns the first label of a DNS name, such as `db1` for `db1.example.org`, or `None` for an IP address.
-pub(super) fn short_name(address: &str) -> Option<&str> {
+pub fn short_name(address: &str) -> Option<&str> {
     let is_name = address.parse::<IpAddr>().is_err();
     address.split('.').next().filter(|_| is_name)
 }

@@ -7,7 +7,7 @@ use crate::file::{ClusterFile, Endpoint, Ssh};
 
 /// Parses the file of a draft, and checks that it is valid and matches the draft.
 #[track_caller]
-pub(super) fn read_back(draft: &Draft) -> ClusterFile {
+fn read_back(draft: &Draft) -> ClusterFile {
     let text = draft.to_yaml("k.bundle");
     let file = ClusterFile::parse(Path::new("c.yaml"), &text).unwrap_or_else(|e| panic!("{e:?}\n{text}"));
     let names = |hosts: &[HostSpec]| hosts.iter().map(|host| host.name.clone()).collect::<Vec<_>>();
@@ -20,13 +20,13 @@ pub(super) fn read_back(draft: &Draft) -> ClusterFile {
     file
 }
 
-pub(super) fn notes(draft: &Draft) -> Vec<String> {
+fn notes(draft: &Draft) -> Vec<String> {
     let note = |note: &Fault| format!("{}: {}", note.place.as_deref().unwrap_or_default(), note.message);
     draft.notes.iter().map(note).collect()
 }
 
 #[track_caller]
-pub(super) fn check_notes(draft: &Draft, expected: &[&str]) {
+fn check_notes(draft: &Draft, expected: &[&str]) {
     let found = notes(draft);
     assert_eq!(found.len(), expected.len(), "{found:#?}");
     found.iter().zip(expected).for_each(|(found, expected)| assert!(found.starts_with(expected), "{found}"));

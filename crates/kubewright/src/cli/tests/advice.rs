@@ -47,7 +47,7 @@ const SCRIPTS: [&str; 4] = [
 /// The beginnings of strings that look like a command, and are none.
 const NO_COMMANDS: [&str; 2] = ["kubewright encryption plan v1", "kubewright v{"];
 /// The sources of the `cluster` commands.
-const OF_CLUSTER: [&str; 2] = ["fleet/src/", "kubewright/src/commands/cluster/"];
+const OF_CLUSTER: [&str; 3] = ["fleet/src/", "importers/src/", "kubewright/src/commands/cluster/"];
 /// The sources of messages that can come from a node.
 const OF_NODES: [&str; 11] = [
     "cluster/",

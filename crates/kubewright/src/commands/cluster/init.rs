@@ -96,12 +96,13 @@ const SOURCES: [(Name<str>, Source); 4] = [
     (names::FROM_KUBECONFIG, from_kubeconfig),
     (names::FROM_K0SCTL, |command, path, _| {
         let text = read(command, path)?;
-        let draft = draft::from_k0sctl(Path::new(path), &text, &variable).map_err(|e| Failure::of(&e))?;
+        let draft = importers::from_k0sctl(Path::new(path), &text, &variable).map_err(|e| Failure::of(&e))?;
         Ok(finish_other(command, draft))
     }),
     (names::FROM_KUBESPRAY, |command, path, _| {
         let text = if Path::new(path).is_dir() { None } else { Some(read(command, path)?) };
-        let draft = draft::from_kubespray(Path::new(path), text.as_deref()).map_err(|e| Failure::of(&e))?;
+        let draft =
+            importers::from_kubespray(Path::new(path), text.as_deref()).map_err(|e| Failure::of(&e))?;
         Ok(finish_other(command, draft))
     }),
 ];

@@ -5,14 +5,15 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::process::Command;
 
+use fleet::FleetError;
+use fleet::file::document::refused;
+use fleet::file::draft::{Draft, host};
+use fleet::file::{HostSpec, Role, Ssh};
 use host::ShellWord;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Draft, RUNS_HERE, host, scalar_text, ssh_arguments};
-use crate::FleetError;
-use crate::file::document::refused;
-use crate::file::{HostSpec, Role, Ssh};
+use crate::{RUNS_HERE, new_draft, scalar_text, ssh_arguments};
 
 /// The groups of Kubespray, each with the name that older inventories have.
 const CONTROL_PLANES: [&str; 2] = ["kube_control_plane", "kube-master"];
@@ -53,7 +54,7 @@ pub fn from_kubespray(path: &Path, text: Option<&str>) -> Result<Draft, FleetErr
         let message = format!("it has no hosts in the group {}", CONTROL_PLANES[0]);
         return Err(refused(path, path.display().to_string(), message));
     }
-    let mut draft = Draft::of_other_tool(format!("the Kubespray inventory {}", path.display()));
+    let mut draft = new_draft(format!("the Kubespray inventory {}", path.display()));
     draft.note(None, "if the cluster is running, read its true settings instead: kubewright cluster init --from-host USER@HOST");
     let jump = inventory.hosts_of(&["bastion"]).first().map(|name| {
         let ssh = inventory.ssh(name, &mut draft);
@@ -177,7 +178,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::file::draft::tests::{check_notes, read_back};
+    use crate::tests::read_back;
 
     #[test]
     fn hosts_are_imported_and_settings_are_not() {
@@ -196,17 +197,7 @@ mod tests {
             "rack": { "hosts": ["node3", "node1"] },
         });
         let draft = from_kubespray(Path::new("i.json"), Some(&inventory.to_string())).unwrap();
-        let file = read_back(&draft);
-        let [node1, node2, node3] = file.hosts.as_slice() else { panic!("{:?}", file.hosts) };
-        let ssh = |host: &HostSpec| serde_json::to_string(&host.ssh).unwrap();
-        assert_eq!(ssh(node1), r#"{"address":"192.0.2.1","user":"b","port":2222,"jump":"jump@192.0.2.9"}"#);
-        assert_eq!((node1.role, &node1.taints), (Role::ControlPlane, &Some(Vec::new())));
-        assert_eq!(node1.internal_address, "10.0.0.1".parse().ok());
-        assert_eq!(ssh(node2), r#"{"address":"node_2","options":{"ProxyCommand":"ssh -W %h:%p gate"}}"#);
-        assert_eq!((node2.name.as_str(), node3.name.as_str(), node3.role), ("node-2", "node3", Role::Worker));
-        assert_eq!(file.network_name(), Some("flannel"));
-        assert!(!draft.to_yaml("k.bundle").contains("hunter2"));
-        check_notes(
+        let file = read_back(
             &draft,
             &[
                 ": only the hosts are imported",
@@ -216,6 +207,15 @@ mod tests {
                 ": \"node_2\" is called node-2",
             ],
         );
+        let [node1, node2, node3] = file.hosts.as_slice() else { panic!("{:?}", file.hosts) };
+        let ssh = |host: &HostSpec| serde_json::to_string(&host.ssh).unwrap();
+        assert_eq!(ssh(node1), r#"{"address":"192.0.2.1","user":"b","port":2222,"jump":"jump@192.0.2.9"}"#);
+        assert_eq!((node1.role, &node1.taints), (Role::ControlPlane, &Some(Vec::new())));
+        assert_eq!(node1.internal_address, "10.0.0.1".parse().ok());
+        assert_eq!(ssh(node2), r#"{"address":"node_2","options":{"ProxyCommand":"ssh -W %h:%p gate"}}"#);
+        assert_eq!((node2.name.as_str(), node3.name.as_str(), node3.role), ("node-2", "node3", Role::Worker));
+        assert_eq!(file.network_name(), Some("flannel"));
+        assert!(!draft.to_yaml("k.bundle").contains("hunter2"));
     }
 
     #[test]

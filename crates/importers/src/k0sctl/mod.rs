@@ -6,14 +6,14 @@ mod environment;
 
 use std::path::Path;
 
+use fleet::FleetError;
+use fleet::file::document::{place, refused};
+use fleet::file::draft::{Draft, host, item, short_name};
+use fleet::file::{HostSpec, Role, Ssh, State, document};
 use serde_json::Value as Json;
 use yaml::{Node, Value};
 
-use super::addresses::short_name;
-use super::{Draft, RUNS_HERE, host, scalar_text, ssh_arguments};
-use crate::FleetError;
-use crate::file::document::{place, refused};
-use crate::file::{HostSpec, Role, Ssh, State, document};
+use crate::{RUNS_HERE, new_draft, scalar_text, ssh_arguments};
 
 /// The beginning of the file's `apiVersion`.
 const API_GROUP: &str = "k0sctl.k0sproject.io/";
@@ -33,12 +33,12 @@ pub fn from_k0sctl(
         Some(Value::Sequence(hosts)) => hosts,
         _ => return Err(refused(path, place(path, root.span), "the file has no hosts under spec.hosts")),
     };
-    let mut draft = Draft::of_other_tool(format!("the k0sctl file {}", path.display()));
+    let mut draft = new_draft(format!("the k0sctl file {}", path.display()));
     for node in hosts {
         let (place, known) = (place(path, node.span), draft.hosts.len());
         add_host(&node.to_json(), &place, &mut draft)
             .map_err(|message| refused(path, place.clone(), message))?;
-        let written: String = draft.hosts.iter().skip(known).map(super::item).collect();
+        let written: String = draft.hosts.iter().skip(known).map(item).collect();
         for name in filled.unset.iter().filter(|name| written.contains(*name)) {
             draft.note(
                 Some(place.clone()),
@@ -140,7 +140,7 @@ mod tests {
     use host::Explain;
 
     use super::*;
-    use crate::file::draft::tests::{check_notes, read_back};
+    use crate::tests::read_back;
 
     fn import(spec: &str) -> Result<Draft, FleetError> {
         let text = format!("apiVersion: k0sctl.k0sproject.io/v1beta1\nkind: Cluster\nspec:\n{spec}");
@@ -166,7 +166,15 @@ mod tests {
 {apiVersion: k0s.k0sproject.io/v1beta1, kind: ClusterConfig}
 ";
         let draft = import(spec).unwrap();
-        let file = read_back(&draft);
+        let file = read_back(
+            &draft,
+            &[
+                ": only the hosts are imported",
+                "k.yaml:6:5: $LOGIN is not set here",
+                "k.yaml:9:5: this host is not reached over SSH",
+                "k.yaml:10:5: eth1 is no IP address",
+            ],
+        );
         let [cp1, node2, old] = file.hosts.as_slice() else { panic!("{:?}", file.hosts) };
         let ssh = |host: &HostSpec| serde_json::to_string(&host.ssh).unwrap();
         assert_eq!(ssh(cp1), r#"{"address":"10.0.0.9","user":"root","key":"~/.ssh/id"}"#);
@@ -176,15 +184,6 @@ mod tests {
         assert_eq!((old.name.as_str(), old.state), ("old", State::Absent));
         assert_eq!(file.network_name(), Some("flannel"));
         assert!(!draft.to_yaml("k.bundle").contains("hunter2"));
-        check_notes(
-            &draft,
-            &[
-                ": only the hosts are imported",
-                "k.yaml:6:5: $LOGIN is not set here",
-                "k.yaml:9:5: this host is not reached over SSH",
-                "k.yaml:10:5: eth1 is no IP address",
-            ],
-        );
     }
 
     #[test]

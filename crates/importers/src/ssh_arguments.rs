@@ -1,6 +1,6 @@
 //! Converts the `ssh` arguments in the configuration of other tools.
 
-use crate::file::Ssh;
+use fleet::file::Ssh;
 
 /// The flags that take a value, each with the equivalent option of ssh_config(5), or `None` if there is none.
 const VALUES: [(char, Option<&str>); 18] = [
