@@ -86,6 +86,12 @@ impl Described for Bundles {
     }
 }
 
+impl Described for Bundle {
+    fn schema() -> Value {
+        String::schema()
+    }
+}
+
 impl ClusterFile {
     /// Resolves the bundle paths relative to the cluster file and reads their manifests. Rejects two bundles for the
     /// same processor.

@@ -8,7 +8,6 @@ use cluster::api::schema::GoDuration;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::Bundle;
 use crate::file::patches::Patches;
 
 /// A type that can appear in the cluster file.
@@ -187,13 +186,6 @@ impl Described for GoDuration {
 
 /// Patches are written as the path of a directory.
 impl Described for Patches {
-    fn schema() -> Value {
-        String::schema()
-    }
-}
-
-/// A bundle is written as the path of a file.
-impl Described for Bundle {
     fn schema() -> Value {
         String::schema()
     }

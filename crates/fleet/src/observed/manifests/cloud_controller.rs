@@ -9,10 +9,9 @@ use cluster::artifacts::node::UNINITIALIZED_TAINT;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use kubeadm::network::is_plugin;
 use kubeadm::observed::node_object::tolerates_uninitialized;
-use lifecycle::addons::manifests::ObjectId;
+use lifecycle::addons::manifests::{DEFINITION, ObjectId};
 use serde_json::Value;
 
-use super::compare::provided_by;
 use crate::file::ManifestEntry;
 
 /// Every controller that is built on upstream's library needs this argument.
@@ -69,6 +68,15 @@ impl ControllerSearch {
             let (entry, early_entries) = (entry.name.clone(), self.early_entries.clone());
             self.found = Some(CloudController { entry, workload, early_entries });
         }
+    }
+}
+
+/// The namespace or the API group that an object adds to the cluster.
+pub(super) fn provided_by(object: &Value) -> Option<String> {
+    match object["kind"].as_str()? {
+        "Namespace" => object["metadata"]["name"].as_str().map(str::to_owned),
+        DEFINITION | "APIService" => object["spec"]["group"].as_str().map(str::to_owned),
+        _ => None,
     }
 }
 

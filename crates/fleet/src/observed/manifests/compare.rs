@@ -12,7 +12,7 @@ use lifecycle::addons::requests::ObserveWorkloadHold;
 use lifecycle::settings::own_settings::Altered;
 use serde_json::Value;
 
-use super::cloud_controller::ControllerSearch;
+use super::cloud_controller::{ControllerSearch, provided_by};
 use super::dropped::Dropped;
 use super::helm::Release;
 use super::jobs::{has_run, must_run_again, repeated_jobs};
@@ -221,15 +221,6 @@ impl<'a> Comparison<'a> {
     pub fn provide(&mut self, objects: &[Value]) {
         self.kinds.add(objects);
         self.provided.extend(objects.iter().filter_map(provided_by));
-    }
-}
-
-/// The namespace or the API group that an object adds to the cluster.
-pub(super) fn provided_by(object: &Value) -> Option<String> {
-    match object["kind"].as_str()? {
-        "Namespace" => object["metadata"]["name"].as_str().map(str::to_owned),
-        DEFINITION | "APIService" => object["spec"]["group"].as_str().map(str::to_owned),
-        _ => None,
     }
 }
 
