@@ -111,11 +111,7 @@ impl Backup {
         let access =
             Access { credentials: credentials.as_deref(), trust: trust.as_deref(), ..Access::default() };
         let opened = to.parse().and_then(|address| Target::open(host, &address, access));
-        opened.map(drop).map_err(|e| Fault {
-            place: None,
-            message: Diagnostic::of(&e).one_line(),
-            suggestion: None,
-        })
+        opened.map(drop).map_err(|e| Fault::new(Diagnostic::of(&e).one_line()))
     }
 
     /// The secret files that this machine lacks, each with its field.
@@ -128,10 +124,9 @@ impl Backup {
 
     /// Fails if this machine lacks a secret file, which `purpose` needs. Only a cluster that `is_new` has no key yet.
     pub fn require_files(&self, purpose: &str, is_new: bool) -> Result<(), FleetError> {
-        let fault = |(field, path): (&str, &Path)| Fault {
-            place: Some(path.display().to_string()),
-            message: format!("there is no such file, and {purpose} needs it as backup.{field}"),
-            suggestion: None,
+        let fault = |(field, path): (&str, &Path)| {
+            let message = format!("there is no such file, and {purpose} needs it as backup.{field}");
+            Fault::at(path.display(), message)
         };
         let faults: Vec<Fault> = self.missing_files().map(fault).collect();
         let help = if is_new { HELP_FOR_NEW_CLUSTER } else { HELP_FOR_EXISTING_CLUSTER };

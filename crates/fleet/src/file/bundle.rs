@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use host::diagnostic::Fault;
 use host::{Diagnostic, Observe};
 use kubeadm::actions::bundled::manifest;
 use lifecycle::settings::own_settings::BundleContents;
@@ -13,8 +12,8 @@ use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
-use super::ClusterFile;
 use super::described::Described;
+use super::{ClusterFile, document};
 use crate::FleetError;
 
 /// A file that `bundle create` has written.
@@ -110,8 +109,7 @@ impl ClusterFile {
                 let message = format!(
                     "bundle: {other} and {name} are both for {architecture}; name one for each architecture"
                 );
-                let fault = Fault { place: Some(path.display().to_string()), message, suggestion: None };
-                return Err(FleetError::File { path: path.into(), faults: vec![fault] });
+                return Err(document::refused(path, path.display(), message));
             }
         }
         Ok(())

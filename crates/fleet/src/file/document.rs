@@ -1,5 +1,6 @@
 //! Decodes a user's file and reads the single YAML document in it.
 
+use std::fmt::Display;
 use std::path::Path;
 
 use host::diagnostic::Fault;
@@ -18,16 +19,15 @@ pub fn load(host: &dyn Observe, path: &Path) -> Result<Option<String>, FleetErro
 }
 
 /// Returns the error for a file with one fault.
-pub fn refused(path: &Path, place: String, message: impl Into<String>) -> FleetError {
-    let fault = Fault { place: Some(place), message: message.into(), suggestion: None };
-    FleetError::File { path: path.into(), faults: vec![fault] }
+pub fn refused(path: &Path, place: impl Display, message: impl Into<String>) -> FleetError {
+    FleetError::File { path: path.into(), faults: vec![Fault::at(place, message)] }
 }
 
 /// Parses a file, and returns its YAML documents that are not empty.
 pub fn read_all(path: &Path, text: &str) -> Result<impl Iterator<Item = Document> + use<>, FleetError> {
     let documents = yaml::parse_documents(text).map_err(|e| {
         let message = e.to_string();
-        let Some(span) = e.span() else { return refused(path, path.display().to_string(), message) };
+        let Some(span) = e.span() else { return refused(path, path.display(), message) };
         let begin = format!("{span}: ");
         refused(path, place(path, span), message.strip_prefix(&begin).unwrap_or(&message))
     })?;
@@ -37,8 +37,7 @@ pub fn read_all(path: &Path, text: &str) -> Result<impl Iterator<Item = Document
 /// Parses a file with exactly one YAML document. A second document is an error, because it would otherwise be ignored.
 pub(crate) fn read(path: &Path, text: &str) -> Result<Document, FleetError> {
     let mut documents = read_all(path, text)?;
-    let first =
-        documents.next().ok_or_else(|| refused(path, path.display().to_string(), "the file is empty"))?;
+    let first = documents.next().ok_or_else(|| refused(path, path.display(), "the file is empty"))?;
     match documents.next() {
         None => Ok(first),
         Some(second) => {

@@ -159,7 +159,7 @@ impl ClusterFile {
         if self.files.iter().map(|file| file.content().expose().len() as u64).sum::<u64>() > SIZE_LIMIT {
             let message =
                 format!("the files for the API server have more than {} MiB together", SIZE_LIMIT >> 20);
-            faults.push(Fault { place: Some(path.display().to_string()), message, suggestion: None });
+            faults.push(Fault::at(path.display(), message));
         }
         faults.extend(self.backup.as_mut().and_then(|backup| backup.read(host, path).err()));
         faults.extend(self.read_http_proxy(host, path).err());

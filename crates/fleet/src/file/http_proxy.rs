@@ -38,11 +38,7 @@ impl ClusterFile {
             // A password may have any letter, so none may be replaced.
             kubeadm::config::user_file::text(&file.path, file.content.expose()).map(host::Secret::new)?;
         }
-        let fault = |reason| Fault {
-            place: Some(path.display().to_string()),
-            message: format!("httpProxy: {reason}"),
-            suggestion: None,
-        };
+        let fault = |reason| Fault::at(path.display(), format!("httpProxy: {reason}"));
         self.parse_http_proxy().transpose().map(drop).map_err(fault)
     }
 

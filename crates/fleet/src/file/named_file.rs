@@ -62,6 +62,6 @@ impl NamedFile {
     }
 
     pub(super) fn fault(&self, message: String) -> Fault {
-        Fault { place: Some(self.path.display().to_string()), message, suggestion: None }
+        Fault::at(self.path.display(), message)
     }
 }

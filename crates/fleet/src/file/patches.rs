@@ -32,11 +32,7 @@ impl Patches {
     /// Reads the files and checks their names and encoding, so that mistakes are found here and not on the hosts.
     pub fn read(&mut self, host: &dyn Observe, release: &'static Release) -> Result<(), Fault> {
         let directory = &self.directory;
-        let fault = |name: &str, message: String| Fault {
-            place: Some(directory.join(name).display().to_string()),
-            message,
-            suggestion: None,
-        };
+        let fault = |name: &str, message: String| Fault::at(directory.join(name).display(), message);
         let found = files_below(host, directory).map_err(|e| fault("", Diagnostic::of(&e).one_line()))?;
         let mut files = BTreeMap::new();
         for PatchFile { path, content } in

@@ -85,7 +85,7 @@ fn refuse_nodes(
     let fault = |(name, (found, _)): (&String, &Dated)| {
         found.node.as_ref()?;
         let message = objection(found).or_else(|| of_other_name(name, found))?;
-        Some(Fault { place: Some(name.clone()), message, suggestion: None })
+        Some(Fault::at(name, message))
     };
     let faults: Vec<Fault> = hosts.iter().filter_map(fault).collect();
     if faults.is_empty() { Ok(()) } else { Err(FleetError::Unfit { faults }) }

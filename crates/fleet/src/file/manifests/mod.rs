@@ -275,7 +275,7 @@ impl ClusterFile {
         if count > OBJECTS_LIMIT {
             let message =
                 format!("the manifests have {count} objects, and at most {OBJECTS_LIMIT} are supported");
-            faults.push(Fault { place: Some(path.display().to_string()), message, suggestion: None });
+            faults.push(Fault::at(path.display(), message));
         }
         manifests.is_read = faults.is_empty();
         if manifests.is_read { Ok(()) } else { Err(FleetError::File { path: path.into(), faults }) }

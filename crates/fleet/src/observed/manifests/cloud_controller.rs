@@ -47,12 +47,8 @@ impl ControllerSearch {
         let controller = controllers()
             .find(|it| pod_of(it).is_some_and(has_provider_argument))
             .or_else(|| controllers().find(|it| !may_be_other && pod_of(it).is_some_and(names_taint)));
-        let placed = |object: &Value| {
-            let id = ObjectId::of(object);
-            if id.namespace.is_empty() { ObjectId { namespace: entry.namespace().into(), ..id } } else { id }
-        };
         let can_run = |object: &Value| {
-            let id = placed(object);
+            let id = entry.assumed_id(object);
             pod_of(object).is_none_or(tolerates_uninitialized)
                 && !self.withheld.contains(id.group())
                 && !self.withheld.contains(&id.namespace)
@@ -64,7 +60,7 @@ impl ControllerSearch {
                 .filter(|namespace| entry.chart.is_some() && !["default", KUBE_SYSTEM].contains(namespace));
             self.withheld.extend(objects.iter().filter_map(provided_by).chain(of_chart.map(str::to_owned)));
         }
-        if let Some(workload) = controller.map(placed) {
+        if let Some(workload) = controller.map(|object| entry.assumed_id(object)) {
             let (entry, early_entries) = (entry.name.clone(), self.early_entries.clone());
             self.found = Some(CloudController { entry, workload, early_entries });
         }

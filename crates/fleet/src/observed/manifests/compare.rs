@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use host::ShellWord;
+use host::diagnostic::Fault;
 use kubeadm::observed::workload_hold::WorkloadHold;
 use lifecycle::addons::manifests::requests::{CompareObjects, LoadInventory};
 use lifecycle::addons::manifests::{
@@ -17,7 +18,7 @@ use super::dropped::Dropped;
 use super::helm::Release;
 use super::jobs::{has_run, must_run_again, repeated_jobs};
 use super::provided_kinds::ProvidedKinds;
-use super::{EntryChange, ManifestChanges, fault, note};
+use super::{EntryChange, ManifestChanges, note};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::file::{ClusterFile, ManifestEntry, State};
@@ -84,16 +85,10 @@ impl ManifestChanges {
 }
 
 fn held_note() -> Note {
-    Note {
-        host: None,
-        field: "manifests".into(),
-        message: "is neither compared nor applied while a practice restore holds the workloads".into(),
-        help: format!(
-            "start them in the practice cluster, then apply the file: kubectl {}",
-            WorkloadHold::release_arguments()
-        ),
-        is_advice: false,
-    }
+    let message = "is neither compared nor applied while a practice restore holds the workloads";
+    let arguments = WorkloadHold::release_arguments();
+    let help = format!("start them in the practice cluster, then apply the file: kubectl {arguments}");
+    Note::new(None, "manifests", message, help)
 }
 
 impl<'a> Comparison<'a> {
@@ -105,7 +100,7 @@ impl<'a> Comparison<'a> {
             && member.observe_release(Release { name: &entry.name, namespace: &left.namespace })?.is_some()
         {
             let message = "its release cannot move to another namespace, or become a manifest; apply the entry with state: absent first";
-            self.changes.faults.push(fault(&entry.name, message.into()));
+            self.changes.faults.push(Fault::at(&entry.name, message));
             return Ok(());
         }
         let found = match &entry.chart {
@@ -157,7 +152,7 @@ impl<'a> Comparison<'a> {
                 || (self.provided.contains(id.group()) && !differences.is_empty());
             let reason = format!("{id}: {reason}");
             if is_lasting {
-                self.changes.refusals.push(fault(&entry.name, reason))
+                self.changes.refusals.push(Fault::at(&entry.name, reason))
             } else {
                 self.doubt(entry, reason, follows_changes)
             }
@@ -166,12 +161,9 @@ impl<'a> Comparison<'a> {
         Ok((!is_recorded || !differences.is_empty()).then_some(differences))
     }
 
-    /// Without a cluster, nobody knows which kinds have namespaces.
+    /// What the objects of an entry change in a cluster that does not exist yet.
     pub fn in_new_cluster(&mut self, entry: &'a ManifestEntry, objects: &[Value]) -> Vec<Difference> {
-        let placed = |id: ObjectId| {
-            if id.namespace.is_empty() { ObjectId { namespace: entry.namespace().into(), ..id } } else { id }
-        };
-        self.claim(entry, objects.iter().map(ObjectId::of).map(placed), objects);
+        self.claim(entry, objects.iter().map(|object| entry.assumed_id(object)), objects);
         objects.iter().map(|object| Difference::of_object(&ObjectId::of(object), "create")).collect()
     }
 
@@ -186,7 +178,7 @@ impl<'a> Comparison<'a> {
     /// Records a failed dry run whose cause may be the state of the cluster.
     pub fn doubt(&mut self, entry: &ManifestEntry, reason: String, follows_changes: bool) {
         let list = if follows_changes { &mut self.changes.curable } else { &mut self.changes.doubts };
-        list.push(fault(&entry.name, reason));
+        list.push(Fault::at(&entry.name, reason));
     }
 
     /// Notes the objects of an entry, and what they provide for later ones. No object may stand twice.
@@ -205,7 +197,7 @@ impl<'a> Comparison<'a> {
             {
                 self.changes
                     .faults
-                    .push(fault(&entry.name, format!("{id} stands twice; the entry {other} has it too")));
+                    .push(Fault::at(&entry.name, format!("{id} stands twice; the entry {other} has it too")));
             }
         }
         self.provide(objects);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use host::diagnostic::Fault;
 use lifecycle::addons::manifests::requests::CheckRemoval;
 use lifecycle::addons::manifests::{
     JobProgress, ObjectFate, ObjectId, ReleaseState, RemovalOrder, changed_fields,
@@ -11,9 +12,9 @@ use serde_json::Value;
 use super::compare::{Comparison, of_field};
 use super::definitions::DefinitionChanges;
 use super::helm::{HelmError, Release, is_available};
+use super::note;
 use super::release_edits::{ReleaseEdits, ReleaseJobs};
 use super::rendering::ChartTarget;
-use super::{fault, note};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::file::{Chart, ManifestEntry};
@@ -38,7 +39,7 @@ impl<'a> Comparison<'a> {
                 "somebody else's helm is changing the release, or was stopped; wait, or run: helm rollback --namespace {namespace} {name} {}",
                 state.base
             );
-            self.changes.faults.push(fault(name, message));
+            self.changes.faults.push(Fault::at(name, message));
             return Ok(None);
         }
         let failed = |error: HelmError| FleetError::helm(name, error.reason());
@@ -136,7 +137,7 @@ impl<'a> Comparison<'a> {
                 let cause = outdated.map(|note| format!("; the chart {}; {}", note.message, note.help));
                 self.doubt(entry, reason + &cause.unwrap_or_default(), !self.changes.steps.is_empty());
             }
-            error => self.changes.faults.push(fault(&entry.name, error.reason())),
+            error => self.changes.faults.push(Fault::at(&entry.name, error.reason())),
         }
     }
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use kubeadm::config::object_file::add_images;
 
-use super::fault;
 use super::helm::Release;
 use super::provided_kinds::ProvidedKinds;
 use crate::FleetError;
@@ -17,9 +16,8 @@ impl ClusterFile {
         let entries = self.manifest_entries().unwrap_or_default();
         for entry in entries.iter().filter(|entry| entry.state == State::Present) {
             let render = |chart| Release::of(entry).template(chart, &self.kubernetes_version, &provided);
-            let rendered = entry.chart.as_ref().map(render).transpose().map_err(|error| {
-                FleetError::Manifests { faults: vec![fault(&entry.name, error.reason())] }
-            })?;
+            let rendered = entry.chart.as_ref().map(render).transpose();
+            let rendered = rendered.map_err(|error| FleetError::helm(&entry.name, error.reason()))?;
             let objects = rendered.as_deref().unwrap_or(entry.objects());
             objects.iter().for_each(|object| add_images(object, &mut images));
             provided.add(objects);

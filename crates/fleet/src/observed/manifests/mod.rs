@@ -91,6 +91,12 @@ impl ManifestChanges {
 }
 
 impl ManifestEntry {
+    /// The identity of an object of this entry without a cluster, which alone knows the kinds that have no namespace.
+    fn assumed_id(&self, object: &Value) -> ObjectId {
+        let id = ObjectId::of(object);
+        if id.namespace.is_empty() { ObjectId { namespace: self.namespace().into(), ..id } } else { id }
+    }
+
     /// Objects of this entry, with the namespace of those that name none.
     pub(crate) fn with_namespace(&self, objects: &[Value]) -> Objects {
         Objects { all: objects.to_vec(), namespace: self.namespace().into(), is_of_release: false }
@@ -118,10 +124,6 @@ impl Connection {
     }
 }
 
-fn fault(entry: &str, message: String) -> Fault {
-    Fault { place: Some(entry.into()), message, suggestion: None }
-}
-
 /// A note in the plan about an entry.
 fn note(entry: &str, message: String, help: String) -> Note {
     Note::new(None, &format!("manifests.{entry}"), message, help)
@@ -139,7 +141,7 @@ mod tests {
             serde_json::from_value(json!([{ "name": "absent", "state": "absent" }])).unwrap();
         let mut changes = ManifestChanges {
             steps: steps.iter().map(|(action, name)| (*action, (*name).to_owned(), Vec::new())).collect(),
-            doubts: vec![fault("shop", "its webhook is down".into())],
+            doubts: vec![Fault::at("shop", "its webhook is down")],
             ..ManifestChanges::default()
         };
         changes.postpone(&["shop".into()].into(), &entries);
