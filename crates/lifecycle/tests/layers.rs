@@ -1,4 +1,4 @@
-//! Checks that the modules of `kubeadm` and `lifecycle` form layers: each may use only those before it in its list.
+//! Checks that the modules of `kubeadm`, `lifecycle` and `fleet` form layers: each may use only those before it in its list.
 
 #![allow(
     clippy::disallowed_methods,
@@ -73,7 +73,8 @@ const LIFECYCLE: &[&str] = &[
     "doctor",
     "lib",
 ];
-const CRATES: [(&str, &[&str]); 2] = [("kubeadm", KUBEADM), ("lifecycle", LIFECYCLE)];
+const FLEET: &[&str] = &["error", "file", "connection", "observed", "plan", "run", "operations", "lib"];
+const CRATES: [(&str, &[&str]); 3] = [("kubeadm", KUBEADM), ("lifecycle", LIFECYCLE), ("fleet", FLEET)];
 /// The names that the `lib.rs` of `kubeadm` re-exports.
 const HANDED_ON: [&str; 7] =
     ["Clock", "Context", "Difference", "Environment", "Event", "Reporter", "CalledAs"];
@@ -109,6 +110,19 @@ fn wrong_uses(name: &str, layers: &[&str]) -> BTreeSet<String> {
         }
     }
     wrong
+}
+
+#[test]
+fn the_plan_of_fleet_imports_no_way_to_a_host_or_a_file() {
+    let ways =
+        ["Connection", "Fleet", "Arrival", "Site", "Context", "Host", "Observe", "helm", "fs", "process"];
+    for file in sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../fleet/src/plan")) {
+        let code = code_of(&fs::read_to_string(&file).unwrap());
+        let imports = code.split(';').filter(|statement| statement.trim_start().starts_with("use "));
+        let mut words = imports
+            .flat_map(|import| import.split(|letter: char| !letter.is_alphanumeric() && letter != '_'));
+        assert_eq!(words.find(|word| ways.contains(word)), None, "{}", file.display());
+    }
 }
 
 #[test]
@@ -207,6 +221,10 @@ fn first_names(list: &str) -> Vec<String> {
 fn name(path: &str) -> Option<String> {
     let end = path.find(|letter: char| !letter.is_alphanumeric() && letter != '_').unwrap_or(path.len());
     let name = &path[..end];
-    let name = if HANDED_ON.contains(&name) { "context" } else { name };
+    let name = match name {
+        "FleetError" => "error",
+        name if HANDED_ON.contains(&name) => "context",
+        name => name,
+    };
     (!name.is_empty()).then(|| name.to_owned())
 }
