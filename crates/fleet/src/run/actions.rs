@@ -67,12 +67,8 @@ impl Run<'_> {
                 follow_labels(site.connection, &step.changes)?;
                 mark(member, site.host, &step.changes)
             }
-            (Action::RenewCertificates, _) => {
-                site.connection.ask(&["certs", "renew", "schedule"], &[]).map(drop)
-            }
-            (Action::LeaveCertificates, _) => {
-                site.connection.ask(&["certs", "renew", "unschedule"], &[]).map(drop)
-            }
+            (Action::RenewCertificates, _) => site.operate(&["certs", "renew", "schedule"], &[]),
+            (Action::LeaveCertificates, _) => site.operate(&["certs", "renew", "unschedule"], &[]),
             (Action::StartUnits, _) => site.connection.query(&StartUnits),
             (Action::ScheduleBackups, _) => fleet.schedule_backups(
                 site,

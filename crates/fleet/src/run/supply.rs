@@ -94,7 +94,7 @@ impl Fleet<'_> {
 
     fn run_node_prepare(&self, site: Site<'_>, flags: &[&str], input: &str) -> Result<(), FleetError> {
         let ipv6 = self.file.has_ipv6_range().then_some("--ipv6");
-        site.operate(&[&["node", "prepare"], flags, ipv6.as_slice()].concat(), input.as_bytes()).map(drop)
+        site.operate(&[&["node", "prepare"], flags, ipv6.as_slice()].concat(), input.as_bytes())
     }
 
     fn install_packages(&self, site: Site<'_>) -> Result<(), FleetError> {
@@ -117,7 +117,7 @@ impl Fleet<'_> {
     /// Loads the images of the bundle and returns its path on the host. The bundle stays there for the node's upgrade.
     pub(crate) fn load_images(&self, site: Site<'_>, bundle: &Supply) -> Result<String, FleetError> {
         let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        site.connection.ask(&["bundle", "load", &path, "--digest", &bundle.digest], &[])?;
+        site.operate(&["bundle", "load", &path, "--digest", &bundle.digest], &[])?;
         Ok(path)
     }
 
