@@ -148,11 +148,9 @@ impl Fleet<'_> {
     pub(crate) fn init(&self, site: Site<'_>) -> Result<(), FleetError> {
         let mut first = self.complete(site.host.creating(), site)?;
         first["bootstrapTokens"] = json!([{ "ttl": UNUSED_TOKEN }]);
-        let (mut cluster, mut arguments) = (self.cluster(), Vec::new());
-        if self.file.present(Role::ControlPlane).count() > 1 {
-            let delay = shutdown_delay::render(shutdown_delay_for(self.file.hosts.len()));
-            arguments.push((shutdown_delay::ARGUMENT, delay));
-        }
+        // A single API server gets the delay too: adding it when others join would restart the server.
+        let delay = shutdown_delay::render(shutdown_delay_for(self.file.hosts.len()));
+        let (mut cluster, mut arguments) = (self.cluster(), vec![(shutdown_delay::ARGUMENT, delay)]);
         if let Some(key) = self.file.first_key()
             && site.connection.query(&key)?
         {
