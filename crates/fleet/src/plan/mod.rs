@@ -7,6 +7,7 @@ mod bundles;
 mod changes;
 mod drains;
 mod features;
+mod guards;
 mod impact;
 mod initialization;
 mod manifests;
@@ -40,6 +41,7 @@ pub use backups::{other_cluster, target, twin_of};
 use changes::Consequences;
 pub(crate) use changes::{NEXT_ENDPOINT, remembered_of};
 pub use drains::{DrainOutlook, MAX_SHOWN_FINDINGS};
+pub(crate) use guards::twins;
 pub use impact::{ApiOutage, Impact, Topology};
 pub use initialization::Initialization;
 use kubeadm::situation::Summary;
@@ -51,9 +53,6 @@ pub use step::Step;
 pub use teardown::teardown;
 pub use versions::{minor_versions_before, oldest};
 use view::View;
-
-/// The largest allowed clock skew in seconds. Certificates and tokens are valid only from a given time.
-const CLOCK_DIFFERENCE: u64 = 60;
 
 /// The steps to carry out, and the findings to show to the user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -174,6 +173,7 @@ impl Basis {
         (lasting.containerd, lasting.has_packages, lasting.addresses) = Default::default();
         (lasting.lacks_ipv6_forwarding, lasting.etcd) = (false, None);
         // Network interfaces come and go with Pods.
+        lasting.adapters.clear();
         lasting.identity.retain(|one| !one.starts_with(INTERFACE));
         let digest = Sha256::digest(serde_json::to_vec(&lasting).unwrap_or_default());
         let state = hex::encode(&digest[..8]);
@@ -263,22 +263,20 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let view = View::of(file, seen);
     let of_cluster = view.member.map(|member| Consequences::of_cluster(file, seen, member));
     let (Consequences { mut steps, mut notes }, remembered) = of_cluster.unwrap_or_default();
-    let mut faults = twins(&seen.hosts);
+    let mut faults = twins(file, &seen.hosts);
+    faults.extend(guards::clocks(file, &seen.hosts, view.founder.is_some()));
     for host in &file.hosts {
         let mut say = |message| {
             faults.push(Fault { place: Some(host.name.clone()), message, suggestion: None });
         };
         notes.extend(Remnant::of(file, seen, host).and_then(|remnant| remnant.note(host)));
-        let Some((found, now)) = seen.hosts.get(&host.name) else {
+        let Some((found, _)) = seen.hosts.get(&host.name) else {
             match view.gone(host) {
                 Ok(action) => steps.extend(action.map(|action| Step::new(&host.name, action))),
                 Err(message) => say(message),
             }
             continue;
         };
-        if found.clock.abs_diff(*now) > CLOCK_DIFFERENCE {
-            say(format!("its clock differs from the one here by {} s", found.clock.abs_diff(*now)));
-        }
         let actions = view.actions(host, found).and_then(|mut actions| {
             if let Some(processor) = seen.processors.get(&host.name)
                 && !file.bundle.0.is_empty()
@@ -412,21 +410,6 @@ fn begin_with_worker(steps: &mut [Step], is_of_worker: impl Fn(&Step) -> bool) {
             .into_iter()
             .for_each(|before| before.rotate_right(1));
     }
-}
-
-/// Finds hosts that share an identity, as cloned machines do. A cluster would take them for one machine.
-pub(crate) fn twins(facts: &BTreeMap<String, (HostFacts, i64)>) -> Vec<Fault> {
-    let mut holders: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (name, (found, _)) in facts {
-        found.identity.iter().for_each(|value| holders.entry(value).or_default().push(name));
-    }
-    let shared = holders.into_iter().filter(|(_, names)| names.len() > 1);
-    let fault = |(value, names): (&str, Vec<&str>)| Fault {
-        place: Some(names.join(", ")),
-        message: format!("they have the same {value}"),
-        suggestion: None,
-    };
-    shared.map(fault).collect()
 }
 
 #[cfg(test)]

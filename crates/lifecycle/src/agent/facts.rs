@@ -1,5 +1,6 @@
 //! A summary of a machine's role in a cluster, which is sent to the machine that runs a `cluster` command.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -7,6 +8,7 @@ use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
 use cluster::ports::KUBELET_PORT;
 use host::Observe;
+use host::facts::Interface;
 use host::service::{Query, ServiceManager};
 use kubeadm::Context;
 use kubeadm::actions::etcd::founding::MemberArguments;
@@ -40,8 +42,11 @@ const MACHINE_ID: &str = "machine id: ";
 pub struct HostFacts {
     /// The host name as the kernel reports it.
     pub host_name: String,
-    /// Values that must be unique to each machine: machine ID, product UUID, MAC addresses.
+    /// Values that tell machines apart: machine ID, product UUID, MAC addresses.
     pub identity: Vec<String>,
+    /// The name of the network adapter that has each address.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub adapters: BTreeMap<IpAddr, String>,
     /// The machine's time, in seconds since the Unix epoch.
     pub clock: i64,
     /// The node name; `None` if the machine is not a node.
@@ -119,6 +124,12 @@ impl HostFacts {
         id.filter(|id| !id.is_empty())
     }
 
+    /// The MAC address of the adapter that has `address`.
+    pub fn mac_address(&self, address: IpAddr) -> Option<&str> {
+        let prefix = format!("{INTERFACE}{}: ", self.adapters.get(&address)?);
+        self.identity.iter().find_map(|one| one.strip_prefix(&prefix))
+    }
+
     /// Whether this machine is, or was, that of `node`.
     pub fn is_machine_of(&self, node: &KnownNode) -> bool {
         self.machine_id() == Some(node.machine.as_str())
@@ -168,6 +179,7 @@ impl HostFacts {
         let note = MoveNote::load(context).map_err(|error| error.to_string());
         Self {
             identity: facts::identity(host).into_iter().chain(machine).collect(),
+            adapters: adapters(host),
             clock: context.clock.now().as_second(),
             node: is_node.then(|| this_node::name_on_disk(host).unwrap_or_else(|| host_name.to_lowercase())),
             authority: authorities.next(),
@@ -208,6 +220,14 @@ impl HostFacts {
             host_name,
         }
     }
+}
+
+fn adapters(host: &dyn Observe) -> BTreeMap<IpAddr, String> {
+    let interfaces = host.network().into_iter().flat_map(|network| network.interfaces);
+    let of_interface = |Interface { name, addresses, .. }: Interface| {
+        addresses.into_iter().map(move |(address, _)| (address, name.clone()))
+    };
+    interfaces.flat_map(of_interface).collect()
 }
 
 fn is_default(addresses: &NodeAddresses) -> bool {

@@ -96,7 +96,7 @@ pub(super) fn relocations(
     let is_new = |pair: &(IpAddr, IpAddr)| !open.moves.pairs().any(|noted| noted == *pair);
     let added: AddressMoves = wanted.values().copied().chain(of_endpoint).filter(is_new).collect();
 
-    let mut faults = twins(hosts);
+    let mut faults = twins(file, hosts);
     faults.extend(
         nodes.iter().filter_map(|node| Some(fault(node.0, objection(file, hosts, *node, &nodes, &wanted)?))),
     );
