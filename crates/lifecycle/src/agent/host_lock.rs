@@ -18,6 +18,8 @@ use crate::node::administrator;
 
 /// The lock file is in `/run`, so a reboot removes it along with its holder.
 const PATH: &str = "/run/kubewright-cluster.lock";
+/// The holder that a command leaves in the lock file when it finds the lock free.
+const LOCAL_COMMAND: &str = "a command on this host";
 /// The longest time that a lock stays held after its holder was killed.
 const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -46,9 +48,16 @@ pub async fn lock_host(context: Context<'_>, holder: &str) -> Result<Turn<Lock>,
     }
 }
 
+/// Returns the run that has locked this machine since `holder` did. The lock file keeps the name of its last holder until a reboot.
+pub fn later_holder(context: Context<'_>, holder: &str) -> Result<Option<String>, HostError> {
+    let last = host::text::lossy(&context.host.read(Path::new(PATH))?.unwrap_or_default());
+    Ok(Some(last.trim().to_owned())
+        .filter(|last| !["", LOCAL_COMMAND, holder.trim()].contains(&last.as_str())))
+}
+
 /// Whether the agent of a `cluster` command holds this machine. A command that runs meanwhile is a step of that one.
 pub fn is_held_by_cluster_command(context: Context<'_>) -> bool {
-    matches!(context.host.lock(Path::new(PATH), "a command on this host"), Err(HostError::Locked { .. }))
+    matches!(context.host.lock(Path::new(PATH), LOCAL_COMMAND), Err(HostError::Locked { .. }))
 }
 
 /// Takes the Lease in this machine's cluster.
@@ -68,6 +77,28 @@ pub async fn reserve_cluster(context: Context<'_>, holder: &str) -> Result<Turn<
             // Another run took the Lease first.
             Err(e) if e.is_conflict() || e.is_already_exists() => {}
             taken => return taken.map(Turn::Own).map_err(failed),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::Testbed;
+    use kubeadm::testbed::fake_host::FakeHost;
+
+    use super::*;
+
+    #[test]
+    fn a_run_that_has_come_and_gone_is_noticed() {
+        for (last, expected) in
+            [(None, None), (Some("ann"), None), (Some(LOCAL_COMMAND), None), (Some("bob"), Some("bob"))]
+        {
+            let mut machine = FakeHost::ready();
+            if let Some(last) = last {
+                machine.file(PATH, last);
+            }
+            let (found, _) = Testbed::new(machine).run(async |context| later_holder(context, "ann").unwrap());
+            assert_eq!(found.as_deref(), expected, "{last:?}");
         }
     }
 }

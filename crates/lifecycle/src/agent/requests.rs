@@ -13,7 +13,7 @@ use kubeadm::situation::{Situation, Summary};
 use serde::{Deserialize, Serialize};
 
 use super::facts::HostFacts;
-use super::host_lock::{Turn, lock_host, reserve_cluster};
+use super::host_lock::{Turn, later_holder, lock_host, reserve_cluster};
 use super::lost::forget_lost;
 use super::reach::{Port, Reach, Target, listen, reach};
 use crate::endpoint::kubeconfig_for_others;
@@ -113,6 +113,28 @@ impl Request for LockHost {
             forget_other_versions(agent.context.host)?;
         }
         Ok(keep(&mut agent.host_lock, turn))
+    }
+}
+
+/// Takes the host lock again after a lost connection. If another run has had it meanwhile, the answer names that run, because
+/// the plan of this one may be out of date.
+#[derive(Serialize, Deserialize)]
+pub struct RelockHost {
+    /// The description with which this run took the lock.
+    pub holder: String,
+}
+
+impl Request for RelockHost {
+    type Answer = Option<String>;
+    const NAME: &str = "relock";
+    const DOING: &str = LockHost::DOING;
+    const TIMEOUT: Duration = SHORT_TIMEOUT;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        match later_holder(agent.context, &self.holder)? {
+            Some(other) => Ok(Some(format!("{other}, which began while this run was not connected"))),
+            None => LockHost { holder: self.holder }.answer(agent).await,
+        }
     }
 }
 

@@ -36,7 +36,7 @@ serve! {
     lifecycle::agent::requests => [
         ObserveFacts, ObserveSituation, RenewUnits, ReadKubeconfig, LockHost, LockCluster, UnlockCluster,
         ConfirmClusterLock, InviteHost, WithdrawInvitation, ForgetLostNodes, ListenOnPorts, ProbeTargets,
-        PrepareUpload, StartUnits, ResolveName,
+        RelockHost, PrepareUpload, StartUnits, ResolveName,
     ],
     lifecycle::backup::requests => [ObserveClusterUid, ListWaitingBackups, SetLocalBackups, ReadBackupKey, TakeBackupBefore, ListLocalBackups,
         ReadLocalBackup, ReadLocalBackupKey],
