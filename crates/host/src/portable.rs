@@ -12,6 +12,7 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
+use nix::sys::signal::{SIGINT, SigSet, SigmaskHow};
 use rustix::process::{Pid, Signal, getuid, kill_process_group};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -65,6 +66,15 @@ pub fn named<'a>(command: &'a mut Command, name: &str) -> &'a mut Command {
 /// Gives a program its own process group, which does not get the terminal's Ctrl-C.
 pub fn in_own_group(command: &mut Command) -> &mut Command {
     command.process_group(0)
+}
+
+/// Starts a program that does not get the terminal's Ctrl-C. Unlike one [`in_own_group`], it can prompt at the terminal, and ends
+/// with it. The signal is blocked and not ignored, because `ssh` installs a handler of its own.
+pub fn spawn_without_ctrl_c(command: &mut Command) -> io::Result<Child> {
+    let former = SigSet::from(SIGINT).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
+    let child = command.spawn();
+    former.thread_set_mask()?;
+    child
 }
 
 /// Kills a program that was started [`in_own_group`], together with its children.

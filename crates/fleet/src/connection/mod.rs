@@ -7,7 +7,7 @@ mod banner;
 mod c_library;
 mod commands;
 pub mod hosts;
-pub(crate) mod interrupt;
+pub mod interrupt;
 pub(crate) mod lines;
 mod operation;
 mod pace;
@@ -69,7 +69,8 @@ impl Connection {
         Ok((Self { name: host.name.clone(), processor: ssh.processor, transport: Box::new(ssh) }, facts))
     }
 
-    /// Sends a request to the agent and waits for the answer, whose type the request names:
+    /// Sends a request to the agent and waits for the answer, whose type the request names. If the session has ended,
+    /// a new one takes the same locks; if that fails, the error is [`FleetError::ConnectionLost`] or [`FleetError::Busy`].
     ///
     /// ```no_run
     /// # use fleet::{FleetError, connection::Connection};
@@ -97,9 +98,9 @@ impl Connection {
         self.transport.is_open()
     }
 
-    /// Starts the agent again, as after a reboot. It has none of the former one's locks.
+    /// Starts the agent again, as after a reboot.
     pub(crate) fn reopen(&self) -> Result<(), FleetError> {
-        self.transport.reopen()
+        self.confirm()
     }
 
     /// Sends a heartbeat to the agent. Does nothing while a request is in progress, which sends its own.

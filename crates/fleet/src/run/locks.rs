@@ -3,6 +3,7 @@
 use crate::FleetError;
 use crate::connection::agent::HEARTBEAT_INTERVAL;
 use crate::connection::hosts::{Fleet, PARALLEL_QUERIES, all};
+use crate::connection::interrupt::Deferral;
 use crate::connection::{Connection, require_free};
 use crate::observed::{FleetState, member};
 use host::parallel::in_parallel;
@@ -11,10 +12,12 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 
 /// Keeps the locks alive until it is dropped. If this process dies, the hosts notice the missing heartbeat.
+/// Meanwhile, Ctrl-C only asks the run to end, so the run has to call `interrupt::check` at its safe points.
 #[derive(Debug)]
 pub struct Hold {
     stop: Sender<()>,
     heartbeats: Option<JoinHandle<()>>,
+    _ctrl_c: Deferral,
 }
 
 impl Drop for Hold {
@@ -28,6 +31,7 @@ impl Drop for Hold {
 impl Fleet<'_> {
     /// Locks all hosts and the cluster. `holder` is the description of this run that other runs see.
     pub fn hold(&self, seen: &FleetState, holder: &str) -> Result<Hold, FleetError> {
+        let ctrl_c = Deferral::begin()?;
         // Heartbeats begin first: a locked host must not give up while the others are still being locked.
         let (stop, end) = mpsc::channel();
         let connections = self.connections.clone();
@@ -36,7 +40,7 @@ impl Fleet<'_> {
                 connections.values().for_each(Connection::beat);
             }
         });
-        let hold = Hold { stop, heartbeats: Some(heartbeats) };
+        let hold = Hold { stop, heartbeats: Some(heartbeats), _ctrl_c: ctrl_c };
         let take = |connection: &&Connection| {
             require_free(connection.query(&LockHost { holder: holder.into() })?, &connection.name)
         };

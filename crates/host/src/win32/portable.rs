@@ -87,6 +87,11 @@ pub fn in_own_group(command: &mut Command) -> &mut Command {
     command.creation_flags(CREATE_NEW_PROCESS_GROUP)
 }
 
+/// Starts a program that does not get the terminal's Ctrl-C.
+pub fn spawn_without_ctrl_c(command: &mut Command) -> io::Result<Child> {
+    in_own_group(command).spawn()
+}
+
 /// Kills a program. Its children stay, because Windows cannot kill a process group.
 pub fn kill_group(child: &mut Child) -> io::Result<()> {
     child.kill()

@@ -212,6 +212,7 @@ fn connect_except<'f>(
     skipped: &BTreeSet<String>,
 ) -> Result<Arrival<'f>, Failure> {
     allow_many_open_files();
+    fleet::connection::interrupt::enable(render::print_error);
     Ok(Fleet::connect(file, skipped, &sockets(command)?, &programs()?))
 }
 

@@ -6,10 +6,12 @@ use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 use std::thread;
 
+use host::portable::in_own_group;
 use lifecycle::addons::manifests::without_secrets;
 use serde::Deserialize;
 
 use super::HelmError;
+use crate::connection::interrupt;
 use crate::file::MANIFESTS_SIZE_LIMIT;
 
 /// Variables with which Helm would reach another cluster, or store releases elsewhere.
@@ -126,6 +128,10 @@ pub(super) fn run_with_limit(mut helm: Command, input: &str, limit: usize) -> Re
             format!("cannot run helm: {e}")
         })
     };
+    // Helm would fail its release at Ctrl-C. Programs in Go unblock that signal, so Helm leaves the terminal's group.
+    if interrupt::is_deferred() {
+        in_own_group(&mut helm);
+    }
     let mut child =
         helm.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(not_run)?;
     let (stdin, stdout, mut stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
