@@ -16,11 +16,13 @@ use crate::connection::lines::{Complaint, Lines, Silence};
 pub(super) const LIVENESS_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The longest time that a command may print nothing, unless it was given a longer timeout.
 pub(crate) const COMMAND_SILENCE_TIMEOUT: Duration = Duration::from_secs(3600);
+/// The exit status with which `ssh` reports its own failure. No command of Kubewright has it.
+const SSH_FAILURE: i32 = 255;
 /// The size limit for the output of a command.
 const MAX_OUTPUT_BYTES: usize = 64 << 20;
 
 impl SshTransport {
-    /// Runs a program in place of the login shell, which then cannot print when it exits. Returns what the program prints.
+    /// Runs a program that has to succeed, and returns what it prints.
     pub(super) fn succeed(&self, what: &str, line: &str, input: &[u8]) -> Result<String, FleetError> {
         let mut output = String::new();
         let on_line = |line: &str| {
@@ -70,9 +72,14 @@ impl SshTransport {
             lines::stop(&mut child);
             return Err(error);
         }
-        let success = lines::end(&mut child);
         let said = || errors.map(Complaint::last_lines).unwrap_or_default();
-        Ok((!success).then(said))
+        match lines::end(&mut child) {
+            Some(0) => Ok(None),
+            Some(SSH_FAILURE) | None => {
+                Err(FleetError::ConnectionLost { host: self.name.clone(), reason: said() })
+            }
+            Some(_) => Ok(Some(said())),
+        }
     }
 
     /// Starts a command on the host. Its input goes through standard input, so that it does not show in process lists.

@@ -124,18 +124,17 @@ fn read_last(mut pipe: impl Read) -> String {
     String::from_utf8_lossy(&last).into_owned()
 }
 
-/// Waits for a process to exit, and kills it after a timeout. Returns whether it succeeded.
-pub(crate) fn end(child: &mut Child) -> bool {
+/// Waits for a process to exit, and kills it after a timeout. Returns its exit status, unless it was killed.
+pub(crate) fn end(child: &mut Child) -> Option<i32> {
     let begin = Instant::now();
     while begin.elapsed() < EXIT_TIMEOUT {
-        match child.try_wait() {
-            Ok(Some(status)) => return status.success(),
-            Ok(None) => thread::sleep(EXIT_POLL_INTERVAL),
-            Err(_) => return false,
+        match child.try_wait().ok()? {
+            Some(status) => return status.code(),
+            None => thread::sleep(EXIT_POLL_INTERVAL),
         }
     }
     stop(child);
-    false
+    None
 }
 
 /// Kills a process and reaps it.

@@ -115,9 +115,16 @@ impl PlayedHost {
     }
 
     fn succeed(&self, what: &str, call: Call<'_>) -> Result<String, FleetError> {
-        match self.call(call).map_err(|reason| failed(&self.name, what, &reason))? {
+        match self.call(call).map_err(|reason| self.failure(what, &reason))? {
             Value::String(text) => Ok(text),
             other => Ok(other.to_string()),
+        }
+    }
+
+    fn failure(&self, what: &str, reason: &str) -> FleetError {
+        match reason {
+            BROKEN => FleetError::ConnectionLost { host: self.name.clone(), reason: reason.into() },
+            _ => failed(&self.name, what, reason),
         }
     }
 
@@ -145,18 +152,13 @@ impl Transport for PlayedHost {
     fn exchange(&self, request: &str, _: Duration) -> Result<String, FleetError> {
         let answer = self.call(Call::Request(&serde_json::from_str(request).unwrap()));
         if !self.is_open() {
-            return Err(failed(&self.name, "the connection", BROKEN));
+            return Err(self.failure("the connection", BROKEN));
         }
         Ok(wire::render_answer(&answer.map_err(|reason| Refusal { reason, help: None })))
     }
 
     fn is_open(&self) -> bool {
         self.is_open.load(Ordering::SeqCst)
-    }
-
-    fn reopen(&self) -> Result<(), FleetError> {
-        self.is_open.store(true, Ordering::SeqCst);
-        Ok(())
     }
 
     fn beat(&self) {}
@@ -177,6 +179,9 @@ impl Transport for PlayedHost {
         on_line: &mut dyn FnMut(&str),
     ) -> Result<Option<String>, FleetError> {
         let report = self.call(Call::Command { words, input });
+        if !self.is_open() {
+            return Err(self.failure(&title(words), BROKEN));
+        }
         Ok(report.map(|report| on_line(&json!({ "event": "report", "report": report }).to_string())).err())
     }
 

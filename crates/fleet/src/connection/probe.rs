@@ -37,5 +37,5 @@ pub(crate) fn is_unresponsive(host: &HostSpec, sockets: &Path) -> bool {
     ssh.args(OPTIONS).arg(format!("-oUserKnownHostsFile=\"{path}\"")).args(way::words(host, sockets));
     ssh.arg("exit").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let Ok(mut child) = ssh.spawn() else { return false };
-    !lines::end(&mut child) && known_hosts.as_file().metadata().is_ok_and(|file| file.len() == 0)
+    lines::end(&mut child) != Some(0) && known_hosts.as_file().metadata().is_ok_and(|file| file.len() == 0)
 }

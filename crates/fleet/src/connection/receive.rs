@@ -4,6 +4,8 @@ use host::ShellWord;
 
 /// The host prints this word to request the program.
 pub(super) const WANTED: &str = "kubewright-wanted";
+/// The host prints this sentence if it has stored the program on a file system that is mounted with `noexec`.
+pub(super) const NOT_EXECUTABLE: &str = "the file system is mounted with noexec";
 /// A host gives up a file if a part takes so long. It may not notice for hours that a connection was cut.
 const PART_TIMEOUT_SECONDS: u32 = 300;
 
@@ -28,7 +30,8 @@ pub(super) fn receive_program(directory: &str, path: &str, length: u64, digest: 
     let accept = format!("{is_whole} && chmod 700 $new && {{ sync $new 2>/dev/null || sync; }}");
     let receive = receive(directory, path, "$1", &accept);
     format!(
-        "{receive} && exec {path} cluster agent; echo 'the program did not arrive as it was sent' >&2; exit 1"
+        "{receive} && {{ test -x {path} || {{ echo '{NOT_EXECUTABLE}' >&2; exit 1; }}; }} && exec {path} cluster agent; \
+         echo 'the program did not arrive as it was sent' >&2; exit 1"
     )
 }
 

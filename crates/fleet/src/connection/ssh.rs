@@ -2,14 +2,17 @@
 //!
 //! All commands share one SSH connection. This program is uploaded to the host once and runs there.
 
+mod link;
+
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, STATE_DIR};
 use host::ShellWord;
+use host::portable::spawn_without_ctrl_c;
 use kubeadm::actions::etcd::space::SpaceError;
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::agent::requests::ObserveFacts;
@@ -17,7 +20,7 @@ use lifecycle::protocol::uploads::{DIRECTORY, PROGRAM_PREFIX};
 use lifecycle::protocol::{Request, wire};
 
 use super::commands::LIVENESS_CHECK_INTERVAL;
-use super::receive::{WANTED, is_there, receive_program};
+use super::receive::{NOT_EXECUTABLE, WANTED, is_there, receive_program};
 use super::transport::{Transport, failed, refused, title};
 use super::{Upload, c_library, way};
 use crate::FleetError;
@@ -26,6 +29,7 @@ use crate::connection::lines::{Silence, each_line};
 use crate::connection::programs::Programs;
 use crate::connection::session::Session;
 use crate::file::HostSpec;
+use link::AgentLink;
 
 /// The ancestor of `DIRECTORY` that exists on every host.
 const PARENT: &str = "/var/lib";
@@ -49,8 +53,7 @@ pub(super) struct SshTransport {
     prefix: &'static str,
     /// The path of this program on the host. The file name contains the program's digest.
     program: String,
-    /// The session with the agent, or `None` after it has ended.
-    session: Mutex<Option<Session>>,
+    link: Mutex<AgentLink>,
 }
 
 impl SshTransport {
@@ -66,7 +69,7 @@ impl SshTransport {
             ssh: way::words(host, sockets),
             prefix: "",
             program: String::new(),
-            session: Mutex::default(),
+            link: Mutex::new(AgentLink::new(&host.name, None)),
         };
         let facts = this.greet(programs, &programs.first)?;
         Ok((this, facts))
@@ -80,9 +83,8 @@ impl SshTransport {
         let (path, length) = (&self.program, program.length);
         let is_there = ShellWord::new(&is_there(path, length, &program.digest));
         let receive = ShellWord::new(&receive_program(DIRECTORY, path, length, &program.digest));
-        // The user's login shell may not be a POSIX shell, so the script runs in `sh`. `df` describes the nearest
-        // directory that exists.
-        let script = ShellWord::new(&format!(
+        // `df` describes the nearest directory that exists.
+        let script = format!(
             "me=$(id -u); sudo=; test \"$me\" = 0 || sudo='sudo -n'; \
              echo \"{GREETING} $me $(uname -m) $(df -Pk {DIRECTORY} {STATE_DIR} {PARENT} 2>/dev/null | head -n 2 | tail -n 1)\"; \
              $sudo true </dev/null || exit 1; \
@@ -91,8 +93,8 @@ impl SshTransport {
              if command -v gzip >/dev/null; then unpack='gzip -dc'; else unpack=cat; fi; \
              read -r question; echo \"{WANTED} $unpack\"; \
              exec $sudo sh -c {receive} sh \"$unpack\""
-        ));
-        let session = Session::of(self.spawn(&format!("exec sh -c {script}"))?);
+        );
+        let session = Session::of(self.spawn(&format!("exec sh -c {}", ShellWord::new(&script)))?);
         let Some(session) = session else { return Err(self.unfit("ssh has no output")) };
         session.ask(&wire::render_request(&ObserveFacts));
         let begin = Instant::now();
@@ -144,7 +146,7 @@ impl SshTransport {
         }
         match line.map(|line| wire::parse_answer(&line)) {
             Ok(Ok(facts)) => {
-                self.session = Mutex::new(Some(session));
+                *self.link() = AgentLink::new(&self.name, Some(session));
                 Ok(facts)
             }
             Ok(Err(refusal)) => Err(refused(&self.name, ObserveFacts::DOING, refusal)),
@@ -168,6 +170,14 @@ impl SshTransport {
 
     /// The error for an agent that has not answered its first request. `said` is what the host has printed.
     fn not_started(&self, program: &Upload, silence: Silence, said: &str) -> FleetError {
+        if said.contains(NOT_EXECUTABLE) {
+            let reason = format!("Kubewright cannot run from {DIRECTORY}: {NOT_EXECUTABLE}");
+            let help = format!(
+                "remove noexec from that mount in /etc/fstab, and run on {}: mount -o remount,exec \"$(findmnt -no TARGET -T {DIRECTORY})\"",
+                self.name
+            );
+            return FleetError::unfit(&self.name, &reason, Some(help));
+        }
         let mismatch = || c_library::mismatch(&program.whole().ok()?, &self.c_library().ok()?);
         let (reason, help) = match matches!(silence, Silence::Ended).then(mismatch).flatten() {
             Some(mismatch) => (mismatch, c_library::HELP),
@@ -198,57 +208,58 @@ impl SshTransport {
         FleetError::unfit(&self.name, reason, None)
     }
 
-    /// Passes a line to the user's login shell. Read both streams of the process through [`WithoutBanner`].
+    /// Runs a line in `sh` on the host. Read both streams of the process through [`WithoutBanner`].
     #[allow(clippy::disallowed_methods, reason = "it runs for minutes, and is read meanwhile")]
     pub(super) fn spawn(&self, line: &str) -> Result<Child, FleetError> {
         let mut ssh = Command::new("ssh");
         ssh.args(&self.ssh).arg(after_banner(line));
         ssh.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        ssh.spawn().map_err(FleetError::NoClient)
+        spawn_without_ctrl_c(&mut ssh).map_err(FleetError::NoClient)
+    }
+
+    fn link(&self) -> MutexGuard<'_, AgentLink> {
+        self.link.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Starts another agent. The error is what `ssh` has printed.
+    fn start_agent(&self) -> Result<Session, String> {
+        let line = format!("echo {GREETING}; exec {}", self.line(&["cluster", "agent"]));
+        let session =
+            Session::of(self.spawn(&line).map_err(|e| e.to_string())?).ok_or("ssh has no output")?;
+        loop {
+            match session.line(LOGIN_TIMEOUT) {
+                Ok(line) if line.starts_with(GREETING) => return Ok(session),
+                Ok(_) => {}
+                Err(silence) => return Err(session.end(silence)),
+            }
+        }
+    }
+
+    /// Makes sure that the run still has its locks, before a command or an upload.
+    fn require_agent(&self) -> Result<(), FleetError> {
+        self.link().require_agent(&|| self.start_agent())
     }
 }
 
 impl Transport for SshTransport {
     fn exchange(&self, request: &str, timeout: Duration) -> Result<String, FleetError> {
-        let mut session = self.session.lock().unwrap_or_else(PoisonError::into_inner);
-        let answer =
-            session.as_ref().map_or(Err(Silence::Ended), |session| session.exchange(request, timeout));
-        // End the session, or a late answer would be taken for the answer to the next request.
-        answer.map_err(|silence| {
-            let said = session.take().map_or(silence.to_string(), |session| session.end(silence));
-            failed(&self.name, "the connection", &said)
-        })
+        self.link().exchange(request, timeout, &|| self.start_agent())
     }
 
     fn is_open(&self) -> bool {
-        self.session.lock().unwrap_or_else(PoisonError::into_inner).is_some()
-    }
-
-    fn reopen(&self) -> Result<(), FleetError> {
-        let script =
-            ShellWord::new(&format!("echo {GREETING}; exec {}{} cluster agent", self.prefix, self.program));
-        let session = Session::of(self.spawn(&format!("exec sh -c {script}"))?);
-        let Some(session) = session else { return Err(self.unfit("ssh has no output")) };
-        loop {
-            match session.line(LOGIN_TIMEOUT) {
-                Ok(line) if line.starts_with(GREETING) => break,
-                Ok(_) => {}
-                Err(silence) => return Err(self.unfit(&session.end(silence))),
-            }
-        }
-        *self.session.lock().unwrap_or_else(PoisonError::into_inner) = Some(session);
-        Ok(())
+        self.link().session().is_some()
     }
 
     fn beat(&self) {
-        if let Ok(session) = self.session.try_lock()
-            && let Some(session) = session.as_ref()
+        if let Ok(link) = self.link.try_lock()
+            && let Some(session) = link.session()
         {
             session.beat();
         }
     }
 
     fn output(&self, words: &[&str], input: &[u8]) -> Result<String, FleetError> {
+        self.require_agent()?;
         self.succeed(&title(words), &self.line(words), input)
     }
 
@@ -266,6 +277,7 @@ impl Transport for SshTransport {
         silence_timeout: Duration,
         on_line: &mut dyn FnMut(&str),
     ) -> Result<Option<String>, FleetError> {
+        self.require_agent()?;
         let child = self.start(&format!("exec {}", self.line(&[words, &["-o", "json"]].concat())), input)?;
         self.attend(&title(words), child, LIVENESS_CHECK_INTERVAL, silence_timeout, |line| {
             on_line(line);
@@ -290,6 +302,7 @@ impl Transport for SshTransport {
     }
 
     fn upload(&self, name: &str, file: &Upload) -> Result<String, FleetError> {
+        self.require_agent()?;
         self.bring(name, file)
     }
 
@@ -318,7 +331,7 @@ mod tests {
             ssh: Vec::new(),
             prefix: "",
             program: String::new(),
-            session: Mutex::new(Session::of(shell(answers))),
+            link: Mutex::new(AgentLink::new("w1", Session::of(shell(answers)))),
         };
         let mut said = String::new();
         let on_line = |line: &str| {
@@ -333,9 +346,8 @@ mod tests {
     fn a_silent_command_is_waited_for_as_long_as_its_host_responds() {
         let responds = "while read -r question; do echo '{\"Ok\":null}'; done";
         assert_eq!(said(responds, "sleep 0.1; echo a", COMMAND_SILENCE_TIMEOUT), Ok("a\n".into()));
-        let lost =
-            said("echo 'Timeout, server not responding' >&2", "exec sleep 60", COMMAND_SILENCE_TIMEOUT);
-        assert!(lost.as_ref().is_err_and(|reason| reason.contains("server not responding")), "{lost:?}");
+        let lost = said(responds, "echo 'server not responding' >&2; exit 255", COMMAND_SILENCE_TIMEOUT);
+        assert_eq!(lost, Err("the connection to w1 is lost: server not responding".into()));
         let endless = said(responds, "exec sleep 60", Duration::from_millis(100));
         assert!(endless.as_ref().is_err_and(|reason| reason.contains("does not respond")), "{endless:?}");
     }

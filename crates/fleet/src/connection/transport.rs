@@ -14,14 +14,11 @@ use crate::connection::upload::Upload;
 
 /// Carries requests, commands and files to one host. `words` are arguments of this program, unless a method says otherwise.
 pub(super) trait Transport: Debug + Send + Sync {
-    /// Sends one line to the agent, and returns the line of its answer. A failure ends the session.
+    /// Sends one line to the agent, and returns the line of its answer. Connects again if the session has ended.
     fn exchange(&self, request: &str, timeout: Duration) -> Result<String, FleetError>;
 
     /// Whether the session with the agent has not ended.
     fn is_open(&self) -> bool;
-
-    /// Starts a new session with the agent.
-    fn reopen(&self) -> Result<(), FleetError>;
 
     /// Sends a heartbeat to the agent, unless a request is in progress.
     fn beat(&self);

@@ -12,6 +12,7 @@ use super::receive::receive_file;
 use super::ssh::SshTransport;
 use super::transport::{confirm, failed, query};
 use crate::FleetError;
+use crate::connection::interrupt;
 use crate::connection::lines::Silence;
 use crate::connection::pace::Pace;
 use crate::connection::session::Session;
@@ -43,7 +44,8 @@ impl SshTransport {
         let outcome = loop {
             let mut part = Vec::with_capacity(pace.part_bytes());
             let read = content.by_ref().take(pace.part_bytes() as u64).read_to_end(&mut part);
-            let mut may_continue = read.map(drop).map_err(|source| file.unreadable(source));
+            let mut may_continue =
+                read.map(drop).map_err(|source| file.unreadable(source)).and(interrupt::check());
             if may_continue.is_ok() && confirmed.elapsed() >= LIVENESS_CHECK_INTERVAL {
                 (may_continue, confirmed) = (confirm(&self.name, self), Instant::now());
             }
@@ -59,6 +61,10 @@ impl SshTransport {
             }
         };
         let said = session.end(outcome.err().unwrap_or(Silence::Ended));
+        if outcome.is_err() {
+            // A lost connection is not the host's failure.
+            self.succeed("copying a file", "true", &[])?;
+        }
         outcome.map_err(|_| failed(&said))
     }
 }
