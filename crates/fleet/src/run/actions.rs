@@ -3,7 +3,7 @@
 use lifecycle::addons::requests::SizeAddons;
 use lifecycle::agent::requests::StartUnits;
 use lifecycle::backup::Ownership;
-use lifecycle::node::requests::UncordonNode;
+use lifecycle::node::requests::{RemoveNode, UncordonNode};
 use lifecycle::settings::labels_and_taints::Marks;
 use lifecycle::settings::requests::MarkNode;
 
@@ -61,7 +61,9 @@ impl Run<'_> {
             (Action::Remove | Action::FinishRemoval, Some(member)) => fleet.remove(site, member),
             (Action::Uncordon, _) if self.is_suspect(&step.host) => Ok(()),
             (Action::Uncordon, Some(member)) => member.query(&UncordonNode { node: site.host.name.clone() }),
-            (Action::Forget, Some(member)) => member.ask(&["node", "remove", &site.host.name], &[]).map(drop),
+            (Action::Forget, Some(member)) => {
+                member.query(&RemoveNode { node: site.host.name.clone(), is_stopped: false })
+            }
             (Action::Reset, _) => fleet.reset(site),
             (Action::Mark, Some(member)) => {
                 follow_labels(site.connection, &step.changes)?;

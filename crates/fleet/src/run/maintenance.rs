@@ -3,7 +3,6 @@
 use crate::FleetError;
 use crate::connection::Site;
 use crate::connection::hosts::Fleet;
-use kubeadm::actions::node::drain::Losses;
 use lifecycle::agent::requests::LockHost;
 use lifecycle::maintenance::patch::{Order, RETURN_TIMEOUT, Stage};
 use lifecycle::maintenance::requests::{BeginPatch, ObservePatchStage};
@@ -17,8 +16,7 @@ impl Fleet<'_> {
     /// Starts the patch of a host that is drained, and follows it. `holder` describes this run, for the host's lock.
     pub(crate) fn maintain(&self, site: Site<'_>, order: &Order, holder: &str) -> Result<(), FleetError> {
         let host = site.connection;
-        let Losses { local_data, unmanaged } = self.file.drain.losses();
-        host.query(&BeginPatch { order: order.clone(), local_data, unmanaged })?;
+        host.query(&BeginPatch(order.clone()))?;
         let (mut seen, mut told) = (Instant::now(), None);
         loop {
             thread::sleep(POLL_INTERVAL);

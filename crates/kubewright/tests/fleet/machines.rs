@@ -169,7 +169,12 @@ fn a_node_that_the_file_does_not_name_is_drained_before_it_is_deleted() {
     let said = stage.succeeds("a", "cluster down --zone b --yes");
     assert!(said.contains("cluster.yaml does not name: b-w1"), "{said}");
     let told = stage.told();
-    let steps = ["node drain b-w1 ", &format!("b-w1.{name}: reset"), "node remove b-w1 ", "provider: delete"];
+    let steps = [
+        r#"drainNode":{"node":"b-w1""#,
+        &format!("b-w1.{name}: reset"),
+        r#"removeNode":{"node":"b-w1""#,
+        "provider: delete",
+    ];
     let places = steps.map(|step| place(&told, step));
     assert!(places.is_sorted(), "{told:#?}");
 }
@@ -303,7 +308,8 @@ fn a_cluster_lives_on_if_its_control_plane_is_not_of_the_provider() {
     let stage = with_own_control_plane();
     stage.succeeds("a", "cluster down --yes c.yaml");
     let told = stage.told();
-    let places = ["node drain w1 ", "node remove w1 ", "provider: delete"].map(|step| place(&told, step));
+    let places = [r#"drainNode":{"node":"w1""#, r#"removeNode":{"node":"w1""#, "provider: delete"]
+        .map(|step| place(&told, step));
     assert!(places.is_sorted(), "{told:#?}");
     assert!(stage.file("a/c.yaml").contains("- name: cp1") && stage.path("hosts/cp1/node").exists());
 }

@@ -135,6 +135,7 @@ while read -r question; do
     '"edits"' | '{"listen"'*) echo '{"Ok":[]}' ;;
     '{"fields"'*) echo '{"Ok":{"plugin":"Flannel"}}' ;;
     '{"settings"'* | '{"ownSettings"'* | '{"addons"'*) echo '{"Ok":{}}' ;;
+    '{"drainNode"'*) echo '{"Ok":{"Drained":[]}}' ;;
     '{"firstKey"'*) echo '{"Ok":true}' ;;
     '{"bundle"'*) echo "{\"Ok\":$(has lacks || echo '{}')}" ;;
     '{"mark"'*) mark "$question"; echo '{"Ok":null}' ;;

@@ -2,15 +2,11 @@
 
 use std::time::Duration;
 
-use kubeadm::actions::node::drain::Losses;
 use kubeadm::actions::packages;
 use serde::{Deserialize, Serialize};
 
 use super::patch::{self, Order, PatchOutcome, Prospect, Stage};
 use crate::protocol::{Agent, Refusal, Request, SHORT_TIMEOUT};
-
-/// The timeout for draining the Pods that have arrived since a member drained the node.
-const SECOND_DRAIN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Reports the newest release of a minor version that the node's package repository offers, such as `v1.37.3`.
 #[derive(Serialize, Deserialize)]
@@ -43,15 +39,9 @@ impl Request for PlanPatch {
     }
 }
 
-/// Starts the patch of a node that is drained.
+/// Starts the patch of a node that is drained. A refusal says whether the node stays cordoned.
 #[derive(Serialize, Deserialize)]
-pub struct BeginPatch {
-    pub order: Order,
-    /// Whether the data of emptyDir volumes may be lost.
-    pub local_data: bool,
-    /// Whether Pods without a controller may be lost.
-    pub unmanaged: bool,
-}
+pub struct BeginPatch(pub Order);
 
 impl Request for BeginPatch {
     type Answer = ();
@@ -59,9 +49,14 @@ impl Request for BeginPatch {
     const DOING: &str = "patching";
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
-        let Self { order, local_data, unmanaged } = self;
-        let drain = (Losses { local_data, unmanaged }, SECOND_DRAIN_TIMEOUT);
-        Ok(patch::begin(agent.context, &order, drain).await?)
+        let Err(error) = patch::begin(agent.context, &self.0, None).await else { return Ok(()) };
+        let Refusal { reason, help } = error.into();
+        let state = match patch::undo_drain(agent.context).await {
+            Ok(true) => "nothing was patched, and the node is uncordoned again",
+            Ok(false) => "the node stays cordoned",
+            Err(_) => "the node could not be uncordoned either",
+        };
+        Err(Refusal { reason: format!("{reason}; {state}"), help })
     }
 }
 

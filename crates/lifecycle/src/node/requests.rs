@@ -1,13 +1,18 @@
 //! The requests about Node objects.
 
+use std::collections::btree_map::Entry;
+use std::time::Duration;
+
 use cluster::kube::{ApiError, Deadline, ObjectPath};
 use host::failed_reads::AfterFailedRead;
 use kubeadm::actions::node::drain::forecast::{DrainForecast, PlannedDrains, foresee};
-use kubeadm::actions::node::drain::{close, closed_for, is_down, leftovers};
+use kubeadm::actions::node::drain::{
+    Drain, DrainCaller, DrainState, Losses, RunningDrain, TEMPORARY, close, closed_for, is_down, leftovers,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{NodeError, administrator, uncordon_node};
+use super::{NodeError, RemoveRequest, administrator, remove_node, uncordon_node};
 use crate::protocol::{Agent, Refusal, Request, SHORT_TIMEOUT};
 
 /// Says what would block the drains of a run, or be lost by them.
@@ -23,6 +28,88 @@ impl Request for ForeseeDrains {
         let client = administrator(agent.context, None).await?;
         let failed = |source| NodeError::Api { context: "cannot list them".into(), source };
         Ok(foresee(&client, &self.0).await.map_err(failed)?)
+    }
+}
+
+/// Makes one round of a node's drain. Repeat it until the node is drained, or send [`AbandonDrain`]. The agent abandons the drain
+/// itself if its session ends first.
+#[derive(Serialize, Deserialize)]
+pub struct DrainNode {
+    /// The name of the node.
+    pub node: String,
+    /// What may be lost.
+    pub losses: Losses,
+    /// How long after the first round the drain fails.
+    pub timeout: Duration,
+}
+
+impl Request for DrainNode {
+    type Answer = DrainState;
+    const NAME: &str = "drainNode";
+    const DOING: &str = "draining a node";
+    const TIMEOUT: Duration = SHORT_TIMEOUT;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let (Self { node, losses, timeout }, context) = (self, agent.context);
+        let drain = match agent.drains.entry(node.clone()) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                let client = administrator(context, None).await?;
+                let wanted = Drain { node: node.clone(), reason: Some(TEMPORARY), losses, limit: timeout };
+                entry.insert(RunningDrain::new(context, client, wanted, DrainCaller::ClusterFile))
+            }
+        };
+        let state = drain.round(context).await?;
+        if matches!(state, DrainState::Drained(_)) {
+            agent.drains.remove(&node);
+        }
+        Ok(state)
+    }
+}
+
+/// Ends a drain that has not completed, and undoes its cordon. The answer is whether the node stays cordoned for another reason.
+#[derive(Serialize, Deserialize)]
+pub struct AbandonDrain {
+    /// The name of the node.
+    pub node: String,
+}
+
+impl Request for AbandonDrain {
+    type Answer = bool;
+    const NAME: &str = "abandonDrain";
+    const DOING: &str = "uncordoning a node";
+    const TIMEOUT: Duration = SHORT_TIMEOUT;
+    const AFTER_FAILED_READ: AfterFailedRead = AfterFailedRead::Continue;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        match agent.drains.remove(&self.node) {
+            // A run that has taken the cluster over may be draining the same node.
+            Some(_) if agent.has_lost_cluster_lock() => Ok(true),
+            Some(drain) => Ok(drain.abandon().await?),
+            None => Ok(false),
+        }
+    }
+}
+
+/// Removes a node's etcd member and its Node, as `node remove` does.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RemoveNode {
+    /// The name of the node.
+    pub node: String,
+    /// The node has just been reset, so the cluster may still report it as Ready.
+    pub is_stopped: bool,
+}
+
+impl Request for RemoveNode {
+    type Answer = ();
+    const NAME: &str = "removeNode";
+    const DOING: &str = "removing a node";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let request = RemoveRequest { node: self.node, kubeconfig: None, is_stopped: self.is_stopped };
+        remove_node(agent.context, &request).await?;
+        Ok(())
     }
 }
 

@@ -1,8 +1,12 @@
 //! What the agent holds from one request to the next.
 
+use std::collections::BTreeMap;
+
 use cluster::kube::lease;
+use futures_util::future::join_all;
 use host::Lock;
 use kubeadm::Context;
+use kubeadm::actions::node::drain::RunningDrain;
 use tokio::task::JoinSet;
 
 use super::invitations::Invitations;
@@ -16,6 +20,8 @@ pub struct Agent<'a> {
     /// The tasks that answer the probes of other hosts.
     pub(crate) listeners: JoinSet<()>,
     pub(crate) has_tried_kube_proxy: bool,
+    /// The drains that have not completed, by node.
+    pub(crate) drains: BTreeMap<String, RunningDrain>,
 }
 
 impl<'a> Agent<'a> {
@@ -28,6 +34,7 @@ impl<'a> Agent<'a> {
             invitations: Invitations::default(),
             listeners: JoinSet::new(),
             has_tried_kube_proxy: false,
+            drains: BTreeMap::new(),
         }
     }
 
@@ -45,8 +52,13 @@ impl<'a> Agent<'a> {
         self.has_tried_kube_proxy && !self.has_lost_cluster_lock()
     }
 
-    /// Releases the locks, and deletes the invitations that are left.
+    /// Abandons the drains that have not completed, releases the locks, and deletes the invitations that are left.
     pub async fn end(self) {
+        // A run that has taken the cluster over may be draining the same nodes.
+        if !self.has_lost_cluster_lock() {
+            // If this fails, the next run finds the cordon.
+            join_all(self.drains.into_values().map(RunningDrain::abandon)).await;
+        }
         drop(self.host_lock);
         if let Some(lock) = self.cluster_lock {
             lock.release().await;

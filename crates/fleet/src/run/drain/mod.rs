@@ -4,14 +4,25 @@ mod forecast;
 mod removal;
 mod wait_for;
 
-use lifecycle::node::requests::UncordonNode;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use kubeadm::actions::node::drain::{DrainState, RemainingPod, uncordoned};
+use lifecycle::node::requests::{AbandonDrain, DrainNode};
+use lifecycle::protocol::Refusal;
+use serde_json::json;
 
 use crate::FleetError;
 use crate::connection::hosts::Fleet;
-use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection, Site};
+use crate::connection::{Connection, Site, interrupt};
+
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+/// Most Pods leave within this time, so a shorter wait is not reported.
+const QUIET_TIME: Duration = Duration::from_secs(3);
 
 impl Fleet<'_> {
-    /// Drains a node as soon as `drain.waitFor` allows it. A timeout names the workers that are `down`.
+    /// Drains a node as soon as `drain.waitFor` allows it. A timeout names the workers that are `down`. If the drain fails or is
+    /// interrupted, the node is uncordoned again.
     pub(crate) fn drain(
         &self,
         site: Site<'_>,
@@ -23,34 +34,72 @@ impl Fleet<'_> {
             // The wait may have taken long enough to lose the locks.
             site.connection.confirm_with(Some(member))?;
         }
-        self.drain_now(site, member)
+        let node = &site.host.name;
+        let error = match self.repeat_rounds(site, member) {
+            Ok(()) => return Ok(()),
+            // The agent uncordons the node when its session ends.
+            Err(error) if !member.is_open() => return Err(error),
+            Err(error) => error,
+        };
+        match member.query(&AbandonDrain { node: node.clone() }) {
+            Ok(false) => {}
+            Ok(true) => site.warn("the node stays cordoned, as it was before the drain"),
+            // The node is still out of service, so the run must not continue with the next one.
+            Err(failure) => {
+                let reason = format!("{error}; it could not be uncordoned either: {failure}");
+                return Err(FleetError::unfit(node, &reason, Some(format!("kubectl uncordon {node}"))));
+            }
+        }
+        Err(error)
     }
 
-    /// Drains a node. If the drain fails, uncordons the node again.
-    fn drain_now(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
+    /// Asks the member for one round after the other, so that no Pod is evicted once this run has ended.
+    fn repeat_rounds(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
         let (settings, node) = (&self.file.drain, &site.host.name);
-        let timeout = settings.timeout.map(|timeout| format!("--timeout={timeout}"));
-        let words = ["node", "drain", node, "--temporary"].into_iter();
-        let words = words.chain(settings.allowed()).chain(timeout.as_deref());
-        // The command may print nothing for as long as the drain timeout of the cluster file.
-        let silence_timeout = COMMAND_SILENCE_TIMEOUT + settings.timeout_or_default();
-        let drained =
-            member.operate_with_timeout(silence_timeout, &words.collect::<Vec<_>>(), &[], site.event);
-        let Err(error) = drained else { return Ok(()) };
-        let uncordoned = member.query(&UncordonNode { node: node.clone() });
-        Err(match error {
-            FleetError::Command { host, command, reason, help } if uncordoned.is_err() => {
-                FleetError::Command {
-                    host,
-                    command,
-                    reason: format!("{reason}; {node} could not be uncordoned either"),
-                    help,
-                }
-            }
-            FleetError::Command { reason, help, .. } => {
+        let request = DrainNode {
+            node: node.clone(),
+            losses: settings.losses(),
+            timeout: settings.timeout_or_default(),
+        };
+        let undrained = |error| match error {
+            FleetError::Command { reason, help, .. } if member.is_open() => {
                 FleetError::Undrained { host: node.clone(), reason, help }
             }
             other => other,
-        })
+        };
+        let (begin, mut reported) = (Instant::now(), None);
+        loop {
+            interrupt::check()?;
+            let wait = match member.query(&request).map_err(undrained)? {
+                DrainState::Waiting(left) => describe_wait(&left),
+                DrainState::Unreachable(cause) => Some(("the API server".into(), cause)),
+                DrainState::Uncordoned => {
+                    let Refusal { reason, help } = uncordoned(node).into();
+                    return Err(FleetError::unfit(node, &reason, help));
+                }
+                DrainState::Drained(warnings) => {
+                    warnings.iter().for_each(|warning| site.warn(warning));
+                    return Ok(());
+                }
+            };
+            if let Some((awaited, cause)) =
+                wait.as_ref().filter(|_| wait != reported && begin.elapsed() > QUIET_TIME)
+            {
+                let left = request.timeout.saturating_sub(begin.elapsed()).as_secs();
+                (site.event)(
+                    &json!({ "event": "waiting", "for": awaited, "cause": cause, "secondsLeft": left }),
+                );
+                reported = wait;
+            }
+            thread::sleep(ROUND_INTERVAL);
+            member.confirm()?;
+        }
     }
+}
+
+/// Names a Pod that the drain waits for, and the cause. A refused eviction matters more than a shutdown.
+fn describe_wait(left: &[RemainingPod]) -> Option<(String, String)> {
+    let pod = left.iter().min_by_key(|pod| pod.is_evicted)?;
+    let others = if left.len() > 1 { format!(" and {} more", left.len() - 1) } else { String::new() };
+    Some((format!("Pod {}{others}", pod.name), pod.cause.clone()))
 }

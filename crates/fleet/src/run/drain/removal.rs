@@ -1,7 +1,7 @@
 //! Takes a host out of the cluster, while it can be reached.
 
 use lifecycle::agent::requests::ObserveFacts;
-use lifecycle::node::requests::{ObserveNodeService, StopLeftoverPods};
+use lifecycle::node::requests::{ObserveNodeService, RemoveNode, StopLeftoverPods};
 use lifecycle::settings::features::requests::ForgetPasswords;
 use serde::Deserialize;
 use serde_json::json;
@@ -41,7 +41,7 @@ impl Fleet<'_> {
             (site.event)(&json!({ "event": "warning", "message": message, "unfinished": true }));
         }
         self.release(site)?;
-        member.ask(&["node", "remove", node, "--stopped"], &[]).map(drop)
+        member.query(&RemoveNode { node: node.clone(), is_stopped: true })
     }
 
     /// Resets a host of a cluster that is being deleted.
@@ -84,7 +84,7 @@ impl Site<'_> {
         Ok(())
     }
 
-    fn warn(&self, message: &str) {
+    pub(super) fn warn(&self, message: &str) {
         (self.event)(&json!({ "event": "warning", "message": message }));
     }
 }

@@ -14,7 +14,7 @@ use serde_json::json;
 use crate::FleetError;
 use crate::connection::api_access::with_kubeconfig;
 use crate::connection::lines::Complaint;
-use crate::connection::{Connection, Site, lines};
+use crate::connection::{Connection, Site, interrupt, lines};
 use crate::file::{DrainSettings, WaitCommand};
 
 /// The variable with the name of the node that is drained next.
@@ -48,6 +48,7 @@ pub(super) fn wait(
     let (node, timeout, begin) = (&site.host.name, settings.timeout_or_default(), Instant::now());
     let left = || timeout.saturating_sub(begin.elapsed());
     loop {
+        interrupt::check()?;
         // Storage that lacks this node may never recover before the node does.
         let service = member.query(&ObserveNodeService { node: node.clone() });
         if service.is_ok_and(|service| service.is_down || service.is_cordoned_by_us) {
@@ -58,6 +59,7 @@ pub(super) fn wait(
         let Err(reason) = with_kubeconfig(member, command, attempt).and_then(|outcome| outcome) else {
             break;
         };
+        interrupt::check()?;
         if left().is_zero() {
             return Err(FleetError::WaitTimedOut {
                 host: node.clone(),
@@ -94,7 +96,9 @@ fn run(mut command: Command, timeout: Duration) -> Result<(), String> {
             match child.try_wait()? {
                 Some(status) if status.success() => return Ok(Ok(())),
                 Some(status) => break status.to_string(),
-                None if begin.elapsed() < timeout => thread::sleep(EXIT_POLL_INTERVAL),
+                None if begin.elapsed() < timeout && interrupt::check().is_ok() => {
+                    thread::sleep(EXIT_POLL_INTERVAL)
+                }
                 None => {
                     lines::stop(&mut child);
                     break "it did not end".into();

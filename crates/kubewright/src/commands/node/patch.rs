@@ -33,7 +33,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     command.confirm(Code("patch.not-confirmed"), "\nThe node is drained first. Do this?")?;
     let drain = (losses(flags), flags.duration(names::TIMEOUT).or_zero());
     let ended = wait(async {
-        patch::begin(context, &order, drain).await?;
+        patch::begin(context, &order, Some(drain)).await?;
         let stage = patch::follow(context).await?;
         Ok((stage, patch::conclude(context)?))
     })?;

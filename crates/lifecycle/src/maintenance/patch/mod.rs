@@ -189,18 +189,21 @@ fn owes_reboot(context: Context<'_>, earlier: Option<&PatchNote>) -> Result<bool
     Ok(earlier.is_some_and(|note| note.has_kernel && note.boot == boot))
 }
 
-/// Drains this node, and starts the service. A patch that is under way goes on with its own order.
+/// Drains this node with these losses and this timeout, if any, and starts the service. A patch that is under way goes on with its
+/// own order.
 pub async fn begin(
     context: Context<'_>,
     order: &Order,
-    (losses, limit): (Losses, Duration),
+    drain: Option<(Losses, Duration)>,
 ) -> Result<(), PatchError> {
     let (host, earlier) = (context.host, PatchNote::load_if_intact(context)?);
     if earlier.as_ref().is_none_or(|note| note.progress.stage.activity().is_none()) {
         let _permit = Permit::take(context, Operation::Patch).await?;
         Outage::of(&Component::ALL).check(context).await?;
-        let drain = Drain { node: this_node::name(context).await, reason: Some("patch"), losses, limit };
-        drain::perform(context, &client(context).await?, &drain).await?;
+        if let Some((losses, limit)) = drain {
+            let drain = Drain { node: this_node::name(context).await, reason: Some("patch"), losses, limit };
+            drain::perform(context, &client(context).await?, &drain).await?;
+        }
         let note = PatchNote {
             order: order.clone(),
             progress: PatchProgress { began: context.clock.now(), stage: Stage::Updating },
@@ -216,6 +219,17 @@ pub async fn begin(
         note.save(context)?;
     }
     Ok(SERVICE.start(context)?)
+}
+
+/// Uncordons this node after [`begin`] has refused, if a `cluster` command has drained it and no patch is unfinished. Returns whether
+/// the node is uncordoned.
+pub(crate) async fn undo_drain(context: Context<'_>) -> Result<bool, PatchError> {
+    let is_done = |note: PatchNote| matches!(note.progress.stage, Stage::Done { .. });
+    if PatchNote::exists(context) && !PatchNote::load_if_intact(context)?.is_some_and(is_done) {
+        return Ok(false);
+    }
+    let node = this_node::name(context).await;
+    Ok(!drain::reopen_after(&client(context).await?, &node, drain::DRAINED).await?)
 }
 
 /// How far the service is. Fails if it has failed, or is gone.

@@ -226,6 +226,13 @@ impl Cluster {
                 return json!([]);
             }
             "followed" => self.node(argument["node"].as_str().unwrap()).has_old_settings = false,
+            "drainNode" => {
+                self.node(argument["node"].as_str().unwrap()).is_cordoned_by_us = true;
+                return json!({ "Drained": [] });
+            }
+            // A drain that a played host refuses has cordoned nothing.
+            "abandonDrain" => return json!(false),
+            "removeNode" => _ = self.nodes.remove(argument["node"].as_str().unwrap()),
             "uncordon" => self.node(argument["node"].as_str().unwrap()).is_cordoned_by_us = false,
             "mark" => {
                 let request: MarkRequest = from_value(argument.clone()).unwrap();
@@ -293,8 +300,6 @@ impl Cluster {
                 self.node(host).is_cordoned_by_us = false;
             }
             ["upgrade", "node", ..] => self.machines.get_mut(host).unwrap().settings = self.settings.clone(),
-            ["node", "drain", node, ..] => self.node(node).is_cordoned_by_us = true,
-            ["node", "remove", node, ..] => _ = self.nodes.remove(*node),
             ["reset", ..] => {
                 let facts = self.facts(host);
                 (facts.node, facts.authority, facts.api_server) = (None, None, None);

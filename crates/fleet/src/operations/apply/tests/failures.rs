@@ -5,7 +5,7 @@
 //! - `withdraw`: the agent deletes the invitation when its session ends.
 //! - `etcdMembers`: the plan removes no member on a guess.
 //! - `foreseeDrains`: the plan says that the cluster could not be asked.
-//! - `node drain` in an upgrade: the node is retried after the others.
+//! - `drainNode` in an upgrade: the node is retried after the others.
 //! - The last `confirm`: only a lock that another run has taken keeps the baselines from being recorded.
 //! - The last `facts`: the next run writes the cluster's CA into the file.
 
@@ -102,9 +102,9 @@ fn an_upgrade_survives_a_failure_at_each_step() {
         [
             "cp1 foreseeDrains",
             "cp1 renewUnits",
-            "cp1 node drain cp1",
-            "cp1 node drain cp2",
-            "cp1 node drain w1",
+            "cp1 drainNode",
+            "cp1 drainNode",
+            "cp1 drainNode",
             "cp1 confirm",
             "cp1 facts",
             "cp1 backupKey",
