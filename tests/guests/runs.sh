@@ -30,3 +30,34 @@ request() { ask_endpoint 2>refusal || { grep 'error: 503' refusal && sleep 1 && 
 upstream_cluster_tests() { upstream/e2e_kubeadm.test --kubeconfig $KUBECONFIG --ginkgo.no-color "$@" &>judged || true; tail -n 40 judged; grep -q '^SUCCESS! -- [1-9]' judged; }
 # upstream_command_tests PROGRAM: prints the outcome and the name of each test.
 upstream_command_tests() { (cd upstream; KUBEADM_PATH=$1 ./cmd.test -test.v) | tee "$1.log" | grep -oP -- '--- \K[A-Z]+: \S+'; }
+
+# start_job COMMAND...: like `start`, in a process group of its own that takes SIGINT, as a terminal's job does.
+start_job() { start setsid env --default-signal=INT "$@"; }
+# within SECONDS COMMAND...: it succeeds before that time has passed.
+within() { local end=$((SECONDS + $1)); until "${@:2}"; do [ $SECONDS -lt $end ] || return; sleep 0.5; done; }
+# idle PATTERN NODE...: no process of the program with such arguments runs on these nodes.
+idle() { local node; for node in "${@:2}"; do ssh "$node" "! pgrep -f '^[^ ]*kubewright[^ ]* .*$1'" || return; done; }
+# interrupt INT|KILL: sends the signal to the job, which must not succeed. After SIGINT, it must say that it was interrupted.
+interrupt() { kill "-$1" -- "-$(<started)"; not finish; [ "$1" = KILL ] || grep -i interrupted printed; }
+is_checking() { k -n kube-system get jobs 2>&1 | grep -q kubewright-check; }
+is_open() { [ "$(k get node "$1" -o 'jsonpath={.metadata.name}{.spec.unschedulable}')" = "$1" ]; }
+# block_drain NODE: gives it the Pod `guarded`, with a budget that allows no eviction. The budget has an owner, so no plan is refused.
+block_drain() {
+    k get deployment guarded || guard "$1"
+    k get poddisruptionbudget guarded || k create poddisruptionbudget guarded --selector app=guarded --min-available 1
+    local uid; uid=$(k get deployment guarded -o 'jsonpath={.metadata.uid}')
+    k patch poddisruptionbudget guarded --type merge --patch "metadata: {ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: guarded, uid: $uid}]}"
+    note_pod guarded
+}
+# note_pod DEPLOYMENT, and is_not_evicted DEPLOYMENT: it still has the Pod that was noted.
+pod_of() { k get pods --selector "app=$1" -o 'jsonpath={..metadata.uid}{..metadata.deletionTimestamp}'; }
+has_one_pod() { [ "$(k get pods --selector "app=$1" -o name | wc -l)" = 1 ]; }
+note_pod() { kubectl rollout status deployment "$1" --timeout 2m; within 60 has_one_pod "$1"; pod_of "$1" >"$1.uid"; }
+is_not_evicted() { [ "$(pod_of "$1")" = "$(<"$1.uid")" ]; }
+# How many Pods the Deployments of the default namespace have created.
+created_pods() { k get events --field-selector reason=SuccessfulCreate,involvedObject.kind=ReplicaSet -o name | wc -l; }
+# interrupt_drain INT|KILL NODE: once the job waits for the budget of `block_drain`. The Pod then stays, even without its budget.
+interrupt_drain() {
+    meanwhile grep -q 'waiting for Pod default/guarded.*budget guarded' printed; not is_open "$2"; interrupt "$1"; within 30 is_open "$2"
+    k delete poddisruptionbudget guarded; sleep 5; is_not_evicted guarded
+}
