@@ -62,7 +62,8 @@ serve! {
     ],
     lifecycle::settings::own_settings::requests => [
         CompareOwnSettings, CompareBundle, RecordReceived, SetKubeletArguments, SetKubeletLabels,
-        SaveFormerPatches, ObservePatches, ObserveKubeletArguments, RestoreKubeletArguments,
+        SaveFormerPatches, ObservePatches, ObserveKubeletArguments, RestoreKubeletArguments, ObserveEdits,
+        RestoreEdits,
     ],
     lifecycle::settings::shared_settings::requests => [
         CompareSettings, AnnounceSettings, HasOlderManifests, RememberSettings, AddCertificateNames,

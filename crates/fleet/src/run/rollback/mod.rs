@@ -11,7 +11,7 @@ use lifecycle::settings::features::requests::{
 use lifecycle::settings::labels_and_taints::MarkRequest;
 use lifecycle::settings::own_settings::Phase;
 use lifecycle::settings::own_settings::requests::{
-    ObserveKubeletArguments, ObservePatches, RestoreKubeletArguments,
+    ObserveEdits, ObserveKubeletArguments, ObservePatches, RestoreEdits, RestoreKubeletArguments,
 };
 use lifecycle::settings::requests::{InvertMarks, MarkNode, ObserveObjects, RestoreObjects};
 use lifecycle::settings::shared_settings::requests::{ObserveSettings, RememberFields, RestoreSettings};
@@ -32,15 +32,22 @@ pub(super) enum FormerSettings {
     HttpProxy(HttpProxySetting),
     Registries(RegistryFiles),
     Cluster(RestoreSettings),
-    /// The host with its former patches, because new settings are applied together with the patches of the file.
-    Node(Box<HostSpec>),
-    /// The host with its former patches, the phases that the step runs, and the add-ons that these phases render.
-    Patches(Box<HostSpec>, Vec<Phase>, RestoreObjects),
+    /// New settings are applied together with the patches of the file.
+    Node(Box<FormerNode>),
+    /// The node, the phases that the step runs, and the add-ons that these phases render.
+    Patches(Box<FormerNode>, Vec<Phase>, RestoreObjects),
     Arguments(RestoreKubeletArguments),
     /// The request that undoes the step, and the step's changes in reverse.
     Marks(MarkRequest, Vec<Difference>),
     Network(Network, Box<ClusterFields>),
     Sizes(RestoreObjects),
+}
+
+/// A node before a step that renders its manifests or the configuration of its kubelet.
+pub(super) struct FormerNode {
+    /// The host, with the patches that it had from the file.
+    host: HostSpec,
+    edits: RestoreEdits,
 }
 
 impl Fleet<'_> {
@@ -54,10 +61,11 @@ impl Fleet<'_> {
         let node = site.connection;
         let stubs = || Vec::from_iter(self.objects_of(step).iter().map(ObjectId::stub));
         let objects = || member.query(&ObserveObjects(stubs())).map(RestoreObjects);
-        let with_former_patches = || {
+        let former_node = || {
             let files = node.query(&ObservePatches)?;
             let patches = (!files.is_empty()).then(|| Patches { files, ..Patches::default() });
-            Ok::<_, FleetError>(Box::new(HostSpec { patches, ..site.host.clone() }))
+            let (host, edits) = (HostSpec { patches, ..site.host.clone() }, node.query(&ObserveEdits)?);
+            Ok::<_, FleetError>(Box::new(FormerNode { host, edits: RestoreEdits(edits) }))
         };
         Ok(match step.action {
             Action::SetHttpProxy => Some(FormerSettings::HttpProxy(node.query(&ObserveHttpProxy)?)),
@@ -69,10 +77,8 @@ impl Fleet<'_> {
             Action::ConfigureCluster => {
                 member.query(&ObserveSettings(stubs()))?.map(RestoreSettings).map(FormerSettings::Cluster)
             }
-            Action::ConfigureNode => Some(FormerSettings::Node(with_former_patches()?)),
-            Action::Patch => {
-                Some(FormerSettings::Patches(with_former_patches()?, phases_of(step), objects()?))
-            }
+            Action::ConfigureNode => Some(FormerSettings::Node(former_node()?)),
+            Action::Patch => Some(FormerSettings::Patches(former_node()?, phases_of(step), objects()?)),
             Action::SetArguments => {
                 let former =
                     node.query(&ObserveKubeletArguments(self.file.own_settings(site.host).arguments))?;
@@ -106,17 +112,21 @@ impl Fleet<'_> {
             FormerSettings::HttpProxy(setting) => node.query(&SetHttpProxy(setting.clone())).map(drop),
             FormerSettings::Registries(files) => node.query(&SetRegistries(files.clone())),
             FormerSettings::Cluster(request) => self.wait_for_restored(site, member, &member.query(request)?),
-            FormerSettings::Node(host) => {
-                let former_site = Site { host, ..site };
+            FormerSettings::Node(former) => {
+                let former_site = Site { host: &former.host, ..site };
                 // A kubelet with harmful settings may start no static Pod.
-                if host.role == Role::ControlPlane {
+                if site.host.role == Role::ControlPlane {
                     self.repeat(former_site, Phase::Kubelet)?;
                 }
                 self.configure_node(former_site, member)?;
-                self.patch(former_site)
+                self.patch(former_site)?;
+                self.restore_edits(former, site)
             }
-            FormerSettings::Patches(host, phases, request) => {
-                phases.iter().try_for_each(|phase| self.repeat(Site { host, ..site }, *phase))?;
+            FormerSettings::Patches(former, phases, request) => {
+                phases
+                    .iter()
+                    .try_for_each(|phase| self.repeat(Site { host: &former.host, ..site }, *phase))?;
+                self.restore_edits(former, site)?;
                 self.wait_for_restored(site, member, &member.query(request)?)
             }
             FormerSettings::Arguments(request) => node.query(request),
@@ -132,6 +142,13 @@ impl Fleet<'_> {
             }
             FormerSettings::Sizes(request) => self.wait_for_restored(site, member, &member.query(request)?),
         }
+    }
+
+    fn restore_edits(&self, former: &FormerNode, site: Site<'_>) -> Result<(), FleetError> {
+        if site.connection.query(&former.edits)? && site.host.role == Role::ControlPlane {
+            self.repeat(Site { host: &former.host, ..site }, Phase::ControlPlane)?;
+        }
+        Ok(())
     }
 }
 

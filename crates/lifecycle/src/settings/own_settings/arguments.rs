@@ -232,7 +232,7 @@ fn shown(name: &str, values: &[String]) -> Option<String> {
     (!values.is_empty()).then(|| secrets::for_readers(value.unwrap_or(HIDDEN)))
 }
 
-async fn restart(context: Context<'_>) -> Result<(), RunError<ChangeError>> {
+pub(super) async fn restart(context: Context<'_>) -> Result<(), RunError<ChangeError>> {
     let (settings, timeouts) = (KubeletSettings::observe(context.host), Timeouts::default());
     let socket = settings.cri_socket(context.host);
     let prove = KubeletChange::Prove(NewSettings {

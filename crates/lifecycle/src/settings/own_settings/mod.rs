@@ -4,6 +4,7 @@
 //! node without such a record is compared by its current state, and is not restarted to find out more.
 
 mod arguments;
+mod edits;
 mod flags;
 mod memory;
 mod patches;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use crate::node::NodeError;
 pub use arguments::{Arguments, FormerArguments, NODE_IP, follow_labels, set_arguments};
 pub(crate) use arguments::{flags_with, set_argument};
+pub use edits::FormerEdits;
 use memory::Memory;
 pub use patches::{PatchFiles, Phase, keep_patches, show_former_patches};
 pub use programs::{BundleChanges, BundleContents};

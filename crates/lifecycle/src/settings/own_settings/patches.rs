@@ -125,7 +125,7 @@ pub(super) fn after(mut present: PatchFiles, new: PatchFiles, phases: &[Phase]) 
     present
 }
 
-fn write(host: &dyn Host, directory: &Path, files: &PatchFiles) -> Result<(), HostError> {
+pub(super) fn write(host: &dyn Host, directory: &Path, files: &PatchFiles) -> Result<(), HostError> {
     if host.info(directory)?.is_some() {
         host.remove_tree(directory, KeepTop::Keep)?;
     }

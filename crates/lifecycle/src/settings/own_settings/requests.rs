@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::arguments::{FormerArguments, follow_labels, set_arguments};
+use super::edits::FormerEdits;
 use super::patches::{PatchFiles, observe_patches, show_former_patches};
 use super::{
     Arguments, BundleChanges, BundleContents, OwnChanges, OwnSettings, Received, compare_own_settings,
@@ -107,6 +108,34 @@ impl Request for ObservePatches {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(observe_patches(agent.context)?)
+    }
+}
+
+/// Reads what others have changed in the kubelet's configuration, and their patches.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveEdits;
+
+impl Request for ObserveEdits {
+    type Answer = FormerEdits;
+    const NAME: &str = "former/edits";
+    const DOING: &str = "reading the configuration of the kubelet";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(FormerEdits::observe(agent.context)?)
+    }
+}
+
+/// Restores these changes. The answer says whether the node had lost patches, which it has to apply again.
+#[derive(Serialize, Deserialize)]
+pub struct RestoreEdits(pub FormerEdits);
+
+impl Request for RestoreEdits {
+    type Answer = bool;
+    const NAME: &str = "restore/edits";
+    const DOING: &str = "rolling back the configuration of the kubelet";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(self.0.restore(agent.context).await?)
     }
 }
 

@@ -145,7 +145,7 @@ impl Cluster {
             "etcdMembers" | "confirm" | "backupKey" => Value::Null,
             "backupBefore" => json!(lifecycle::backup::BackupBefore::default()),
             "olderManifests" => json!(false),
-            "former/patches" => json!({}),
+            "former/patches" | "former/edits" => json!({}),
             "former/marks" => {
                 let node = &self.nodes[argument["node"].as_str().unwrap()];
                 json!({ "node": node.name, "labels": {}, "taints": {}, "applied": node.applied })
@@ -225,6 +225,7 @@ impl Cluster {
                 }
                 return json!([]);
             }
+            "restore/edits" => return json!(false),
             "followed" => self.node(argument["node"].as_str().unwrap()).has_old_settings = false,
             "drainNode" => {
                 self.node(argument["node"].as_str().unwrap()).is_cordoned_by_us = true;
