@@ -8,6 +8,7 @@ pub mod off_workers;
 mod own_nodes;
 mod state;
 mod survey;
+mod verdicts;
 
 pub use note::Note;
 pub(crate) use own_nodes::{is_of_cluster, of_other_name, only_own_nodes};

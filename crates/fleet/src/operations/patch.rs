@@ -43,7 +43,7 @@ impl Fleet<'_> {
             return Err(FleetError::unfit(&stranger.name, "it is no node of the cluster", Some(help.into())));
         }
         let look = |it: &&Connection| Ok((it.name.clone(), it.query(&PlanPatch(order.clone()))?));
-        let prospects: BTreeMap<_, _> =
+        let mut prospects: BTreeMap<_, _> =
             all(in_parallel(&meant, PARALLEL_QUERIES, look))?.into_iter().collect();
         let has_work = |name: &&String| prospects.get(*name).is_some_and(|it| it.has_work() && !it.is_done);
         let steps = self.file.hosts.iter().map(|host| &host.name).filter(has_work);
@@ -51,7 +51,7 @@ impl Fleet<'_> {
         let is_down = |node: &&KnownNode| {
             !node.is_ready || prospects.get(&node.name).is_some_and(|it| it.is_unfinished)
         };
-        let plan = Plan {
+        let mut plan = Plan {
             steps: steps.map(|name| Step::new(name, Action::Maintain)).collect(),
             member: member(self.file, hosts).map(|host| host.name.clone()),
             down: nodes.iter().filter(is_down).map(|node| node.name.clone()).collect(),
@@ -59,6 +59,14 @@ impl Fleet<'_> {
             topology: Topology::of(hosts, &nodes),
             ..Plan::default()
         };
+        plan.verdicts =
+            self.verdicts(plan.member.as_deref(), plan.steps.iter().map(|step| step.host.as_str()));
+        plan.refuse_obstacles(self.file, |step| {
+            prospects.get(&step.host).map(|it| it.refusable(order)).unwrap_or_default()
+        })?;
+        for (host, verdict) in &plan.verdicts {
+            prospects.entry(host.clone()).and_modify(|prospect| prospect.remark_on(order, verdict));
+        }
         Ok(Maintenance { plan, prospects, nodes })
     }
 

@@ -11,6 +11,7 @@ mod guards;
 mod impact;
 mod initialization;
 mod manifests;
+mod obstacles;
 mod off_workers;
 mod overwritten;
 pub(crate) mod ports;
@@ -116,6 +117,9 @@ pub struct Plan {
     /// What runs where, for [`Plan::impact`].
     #[serde(skip)]
     pub topology: Topology,
+    /// The verdicts on the nodes that the steps interrupt. `cluster plan` has those on all nodes.
+    #[serde(skip)]
+    pub verdicts: BTreeMap<String, lifecycle::function_check::FunctionReport>,
     /// What the drains would meet.
     #[serde(skip)]
     pub drains: DrainOutlook,
@@ -370,6 +374,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         has_cloud_controller: seen.manifests.cloud_controller.is_some(),
         initialization: Initialization::of(file, seen, &steps),
         topology: Topology::of(&seen.hosts, &seen.nodes),
+        verdicts: BTreeMap::new(),
         drains: DrainOutlook::default(),
         gate_scope: GateScope::default(),
         takes_over: false,

@@ -2,6 +2,7 @@
 
 mod cgroup_driver;
 pub mod patch;
+mod patch_obstacles;
 pub mod requests;
 pub mod runtime_upgrade;
 

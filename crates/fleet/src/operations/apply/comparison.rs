@@ -24,6 +24,8 @@ impl<O: Operator> Convergence<'_, O> {
         plan.require_way_back(stage)?;
         if let Some(fleet) = fleet {
             fleet.foresee_drains(self.context.host, &mut plan)?;
+            plan.verdicts =
+                fleet.verdicts(plan.member.as_deref(), plan.situations.keys().map(String::as_str));
         }
         Ok((stage.clone(), plan))
     }

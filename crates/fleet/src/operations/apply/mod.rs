@@ -148,12 +148,14 @@ impl<O: Operator> Convergence<'_, O> {
         let mut plan = agreement.adapt(fleet.file, found);
         fleet.foresee_drains(self.context.host, &mut plan)?;
         plan.require_way_back(fleet.file)?;
+        plan.verdicts = fleet.verdicts(plan.member.as_deref(), plan.interrupted_hosts());
         Ok((fleet, seen, plan))
     }
 
     /// A plan that is certain to be blocked is shown before it is refused.
     fn show_plan(&self, fleet: &Fleet<'_>, plan: &Plan, scope: &Scope) -> Result<O::Story, FleetError> {
         let story = self.operator.show(fleet.file, plan, scope.traits().purpose);
+        plan.require_no_obstacle(fleet.file)?;
         plan.drains.require_unblocked(&fleet.file.drain)?;
         Ok(story)
     }

@@ -10,6 +10,7 @@ use lifecycle::maintenance::runtime_upgrade::{CHANGES_OF_CONTAINERD_2, leaves_co
 use lifecycle::settings::KnownNode;
 
 use super::operator::convergence;
+use super::status::verdicts;
 use super::{Command, Failure, drains, file, impact, left_out};
 use crate::commands::format::format;
 use crate::render::document::Document;
@@ -35,6 +36,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let rendered = format.render(&[document(&plan)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&stage, &plan)));
     leave_unapplied(command, &plan);
+    plan.require_no_obstacle(&stage)?;
     plan.drains.require_unblocked(&stage.drain)?;
     left_out::require_none(&plan.left_out)
 }
@@ -102,6 +104,7 @@ fn document(plan: &Plan) -> Document {
             ("fixed", Document::List(plan.fixed.iter().map(edit).collect())),
             ("notes", Document::List(plan.notes.iter().chain(plan.key_change()).map(note).collect())),
             ("situations", Document::List(plan.situations.iter().map(situation).collect())),
+            ("verdicts", verdicts::document(&plan.verdicts)),
             ("drains", drains::document(&plan.drains)),
             ("hosts", Document::List(plan.hosts.iter().map(host).collect())),
         ],
@@ -166,8 +169,14 @@ pub(super) fn all_is_well(plan: &Plan) -> &'static str {
 
 /// Formats the plan as text.
 pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
-    let details = steps_and_notes(file, plan);
-    if plan.steps.is_empty() { format!("{}.\n{details}", all_is_well(plan)) } else { details }
+    let details = steps_and_notes(file, plan) + &verdicts::note(&plan.verdicts);
+    let has_fault = plan.verdicts.values().any(|verdict| verdict.first_fault().is_some());
+    let sentence = if has_fault {
+        "No host needs a change, but not all nodes are known to work"
+    } else {
+        all_is_well(plan)
+    };
+    if plan.steps.is_empty() { format!("{sentence}.\n{details}") } else { details }
 }
 
 /// Formats the plan without the sentence that nothing is left to do.

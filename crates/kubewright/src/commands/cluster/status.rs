@@ -1,12 +1,15 @@
 //! `cluster status`: shows the state of all hosts of a cluster file.
 
+pub(super) mod verdicts;
+
 use std::collections::BTreeMap;
 
 use fleet::connection::hosts::Arrival;
 use fleet::file::{ClusterFile, HostSpec, Role, State};
-use fleet::observed::FleetState;
+use fleet::observed::{FleetState, member};
 use fleet::plan::Remnant;
 use host::{Code, Explain};
+use lifecycle::function_check::{Function, FunctionReport};
 use lifecycle::settings::KnownNode;
 
 use super::{Command, Failure, connect, file};
@@ -22,13 +25,25 @@ const UNCONFIRMED: &str = "a node; the cluster does not respond";
 /// The state of one host.
 struct Row<'a> {
     host: &'a HostSpec,
-    /// Whether the host matches the file: a ready node if it is present, and no Node or etcd member if it is absent.
+    /// Whether the host matches the file: a node that works if it is present, and no Node or etcd member if it is absent.
     is_well: bool,
     state: String,
     /// The version of the kubelet.
     version: String,
     /// Whether this is a worker that other commands leave out.
     is_off: bool,
+    /// `None` unless the host is a `Ready` node.
+    verdict: Option<&'a FunctionReport>,
+}
+
+impl<'a> Row<'a> {
+    fn add_verdict(&mut self, verdict: Option<&'a FunctionReport>) {
+        self.verdict = verdict;
+        if let Some(fault) = verdict.and_then(FunctionReport::first_fault) {
+            self.is_well = false;
+            self.state = if *fault == Function::Checked { "unchecked" } else { "not working" }.into();
+        }
+    }
 }
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
@@ -49,15 +64,19 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     let nodes: BTreeMap<&str, &KnownNode> =
         seen.nodes.iter().map(|node| (node.name.as_str(), node)).collect();
-    let rows: Vec<Row<'_>> =
+    let mut rows: Vec<Row<'_>> =
         file.hosts.iter().map(|host| row(host, &file, &seen, &nodes, silence.is_some())).collect();
+    let ready = rows.iter().filter(|row| row.is_well && row.host.state == State::Present);
+    let member = member(&file, &seen.hosts).map(|host| host.name.as_str());
+    let found = arrival.fleet.verdicts(member, ready.map(|row| row.host.name.as_str()));
+    rows.iter_mut().for_each(|row| row.add_verdict(found.get(&row.host.name)));
     if let Some(page) = page {
         page.write(command, &statuses(&arrival, &rows))?;
     }
     let document =
         Document::own_kind("ClusterHosts", [("hosts", Document::List(rows.iter().map(object).collect()))]);
     let rendered = format.render(&[document]).map_err(|e| Failure::of(&e))?;
-    render::print(&rendered.unwrap_or_else(|| text(&file, &rows)));
+    render::print(&rendered.unwrap_or_else(|| text(&file, &rows) + &verdicts::note(&found)));
     if let Some(silence) = silence {
         let help = "find the cause on a control-plane node: kubewright doctor";
         return Err(Failure::plain(Code("status.broken"), silence, Some(help.into())));
@@ -134,7 +153,7 @@ fn row<'a>(
     };
     let version = node.map(|node| node.version.clone()).or_else(|| facts?.kubelet.clone());
     let is_off = seen.off.iter().any(|worker| worker.host == host.name);
-    Row { host, is_well, state: state.into(), version: version.unwrap_or_default(), is_off }
+    Row { host, is_well, state: state.into(), version: version.unwrap_or_default(), is_off, verdict: None }
 }
 
 fn role(host: &HostSpec) -> &'static str {
@@ -149,6 +168,7 @@ fn object(row: &Row<'_>) -> Document {
         ("isWell", Document::Bool(row.is_well)),
         ("isOff", Document::Bool(row.is_off)),
         ("kubeletVersion", Document::text(&row.version)),
+        ("findings", verdicts::sentences(row.verdict)),
     ])
 }
 

@@ -199,7 +199,7 @@ async fn require_return(context: Context<'_>, note: &PatchNote, node: &str) -> R
 }
 
 impl Reboot {
-    pub(super) fn is_due(self, is_needed: bool) -> bool {
+    pub(crate) fn is_due(self, is_needed: bool) -> bool {
         self == Self::Always || (self == Self::Auto && is_needed)
     }
 }
