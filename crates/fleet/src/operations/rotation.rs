@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use host::Diagnostic;
 use host::parallel::in_parallel;
-use lifecycle::rotation::{Next, Replacement, Step};
+use lifecycle::rotation::requests::ObserveRotation;
+use lifecycle::rotation::{Dependents, Next, Progress, Replacement, Step};
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::FleetError;
@@ -47,26 +47,6 @@ pub enum RotationEnd {
     WorkersLeft(Vec<String>),
 }
 
-/// The part of `certs rotate-ca status` that decides which node leads, and says what the rotation replaces.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct RotationStatus {
-    /// Empty if no rotation is in progress.
-    #[serde(default)]
-    control_planes: Vec<ControlPlanePhase>,
-    #[serde(default)]
-    aborted: bool,
-    #[serde(flatten)]
-    replacement: Replacement,
-}
-
-#[derive(Deserialize)]
-struct ControlPlanePhase {
-    name: String,
-    /// `None` until the node has the keys.
-    phase: Option<String>,
-}
-
 /// The report of a step.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -96,8 +76,10 @@ impl<'a> Rotation<'a> {
         let no_cluster = || FleetError::unfit("the file", "none of its hosts is a control-plane node", None);
         let mut rotation =
             Self { fleet, leader: first.ok_or_else(no_cluster)?, lacks_keys: false, replacement: None };
-        let RotationStatus { control_planes, aborted, replacement } = rotation.observe()?;
-        rotation.replacement = Some(replacement).filter(|it| !aborted && !it.roots.is_empty());
+        let Some((Progress { control_planes, is_aborted, replacement, .. }, _)) = rotation.status()? else {
+            return Ok(rotation);
+        };
+        rotation.replacement = Some(replacement).filter(|it| !is_aborted && !it.roots.is_empty());
         let mut with_keys = control_planes.iter().filter(|node| node.phase.is_some());
         if let Some(leader) = with_keys.find_map(|node| fleet.connections.get(&node.name)) {
             rotation.leader = leader;
@@ -106,25 +88,9 @@ impl<'a> Rotation<'a> {
         Ok(rotation)
     }
 
-    /// What `certs rotate-ca status` prints.
-    pub fn status(&self) -> Result<String, FleetError> {
-        self.leader.ask(&[&COMMAND[..], &["status"]].concat(), &[])
-    }
-
-    /// Returns the output of `certs rotate-ca status` as JSON.
-    pub fn status_document(&self) -> Result<Value, FleetError> {
-        self.observe()
-    }
-
-    fn observe<T: DeserializeOwned>(&self) -> Result<T, FleetError> {
-        let printed = self.leader.ask(&[&COMMAND[..], &["status", "--output=json"]].concat(), &[])?;
-        serde_json::from_str(&printed).map_err(|e| {
-            FleetError::unfit(
-                &self.leader.name,
-                &format!("the status of the rotation is not JSON: {e}"),
-                None,
-            )
-        })
+    /// The progress of the rotation, and who still needs the replaced keys; `None` if no rotation is under way.
+    pub fn status(&self) -> Result<Option<(Progress, Dependents)>, FleetError> {
+        self.leader.query(&ObserveRotation)
     }
 
     /// Runs commands until the order is carried out. `on_event` gets their events, by host.

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use host::parallel::in_parallel;
 use kubeadm::network::Source;
 use lifecycle::settings::own_settings::requests::{
-    CompareOwnSettings, RecordReceived, SaveFormerPatches, SetKubeletArguments, SetKubeletLabels,
+    CompareOwnSettings, PlacePatches, RecordReceived, SaveFormerPatches, SetKubeletArguments,
+    SetKubeletLabels,
 };
 use lifecycle::settings::own_settings::{OwnSettings, Phase, Received};
 use lifecycle::settings::shared_settings::NETWORK;
@@ -21,7 +22,6 @@ use crate::observed::FleetState;
 use crate::observed::drift::Difference;
 use crate::plan::{NEXT_ENDPOINT, Plan};
 use crate::run::supply::Supply;
-use serde_json::json;
 
 /// The file name of the uploaded Pod network manifest on a host.
 const MANIFEST: &str = "network.yaml";
@@ -190,7 +190,6 @@ pub(crate) fn receive(node: &Connection, received: Received) -> Result<(), Fleet
 impl Patches {
     /// Uploads the patches and returns their directory on the host.
     pub(crate) fn send(&self, connection: &Connection) -> Result<String, FleetError> {
-        let files = json!(self.files).to_string();
-        Ok(connection.ask(&["cluster", "patches"], files.as_bytes())?.trim().to_owned())
+        Ok(connection.query(&PlacePatches(self.files.clone()))?.display().to_string())
     }
 }

@@ -13,8 +13,8 @@ use lifecycle::addons::requests::SizeAddons;
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::agent::reach::{Port, Protocol, Reach, Target};
 use lifecycle::agent::requests::{InviteHost, ObserveFacts, ProbeTargets, WithdrawInvitation};
-use lifecycle::endpoint::proxy::PORT;
-use lifecycle::endpoint::proxy::shutdown_delay_for;
+use lifecycle::endpoint::proxy::requests::{HoldsVirtualAddress, RefreshProxy, StartProxy, StopProxy};
+use lifecycle::endpoint::proxy::{PORT, ProxyRequest, VirtualAddress, shutdown_delay_for};
 use lifecycle::protocol::Invitation;
 use lifecycle::settings::features::requests::LinkApiServerFiles;
 use lifecycle::settings::own_settings::Phase;
@@ -23,7 +23,6 @@ use lifecycle::settings::shared_settings::requests::{
     AddCertificateNames, AnnounceSettings, CompareSettings, HasOlderManifests, RecordSettingsApplied,
     RememberFields, RememberSettings,
 };
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::FleetError;
@@ -48,29 +47,28 @@ impl Fleet<'_> {
     /// Starts the host's proxy to all API servers, including those of nodes that have yet to join. No interval of checks
     /// is named, because the proxy would then no longer adapt it to the number of nodes.
     pub(crate) fn start_proxy(&self, site: Site<'_>, api_servers: &[String]) -> Result<(), FleetError> {
-        let mut words = vec!["endpoint", "proxy", "start"];
-        words.extend(api_servers.iter().map(String::as_str));
-        words.extend(site.host.labels.get(ZONE).iter().flat_map(|zone| ["--zone", zone]));
-        let shared = match &self.file.endpoint {
-            Some(Endpoint::Shared(shared)) => Some((
-                shared.virtual_address.to_string(),
-                &shared.interface,
-                shared.router_id.map(|id| id.to_string()),
-            )),
+        let virtual_address = match &self.file.endpoint {
+            Some(Endpoint::Shared(shared)) => Some(VirtualAddress {
+                address: shared.virtual_address,
+                interface: shared.interface.clone().unwrap_or_default(),
+                router_id: shared.router_id,
+            }),
             _ => None,
         };
-        if let Some((address, interface, id)) = &shared {
-            words.extend(id.iter().flat_map(|id| ["--router-id", id]));
-            words.extend(["--virtual-address", address]);
-            words.extend(interface.iter().flat_map(|interface| ["--interface", interface]));
-        }
-        site.connection.ask(&words, &[]).map(drop)
+        site.connection.query(&StartProxy(ProxyRequest {
+            servers: api_servers.to_vec(),
+            virtual_address,
+            zone: site.host.labels.get(ZONE).filter(|zone| !zone.is_empty()).cloned(),
+            ..ProxyRequest::default()
+        }))
     }
 
     /// Waits until exactly one host holds the virtual address, if there is one. Hosts that do not hear each other all take it.
     pub(crate) fn require_one_holder(&self) -> Result<(), FleetError> {
         let Some(Endpoint::Shared(shared)) = &self.file.endpoint else { return Ok(()) };
-        let holds = |name: &&str| self.connections.get(*name).is_some_and(holds_virtual_address);
+        let holds = |name: &&str| {
+            self.connections.get(*name).is_some_and(|host| host.query(&HoldsVirtualAddress).unwrap_or(false))
+        };
         let mut holders = Vec::new();
         for _ in 0..ELECTIONS {
             std::thread::sleep(ELECTION_TIME);
@@ -114,8 +112,7 @@ impl Fleet<'_> {
             // A load balancer cannot be tested until a certificate has its name. `endpoint set` tests it before it
             // switches any client over.
             Some(Endpoint::Elsewhere(_)) => Ok(()),
-            // `refresh` lists the API servers through the proxy, with the kubelet's credentials.
-            _ => node.ask(&["endpoint", "proxy", "refresh"], &[]).map(drop),
+            _ => node.query(&RefreshProxy),
         }
     }
 
@@ -123,7 +120,7 @@ impl Fleet<'_> {
     /// endpoint once all API servers have it.
     pub(crate) fn add_endpoint(&self, node: &Connection) -> Result<(), FleetError> {
         let address = self.file.endpoint_address().unwrap_or_default();
-        node.operate(&["endpoint", "set", &address], &[], |_| {}).map(drop)
+        node.operate(&["endpoint", "set", &address], &[], |_| {})
     }
 
     /// Switches the node to the endpoint of the cluster file, and checks the result.
@@ -207,7 +204,8 @@ impl Fleet<'_> {
             first["certificateKey"] = key.as_str().into();
             let config = documents(&[first], &self.cluster());
             let words = ["init", "phase", "upload-certs", "--upload-certs", "--config", "/dev/stdin"];
-            member.ask(&words, config.as_bytes())?;
+            // The events of this phase may have the key.
+            member.operate(&words, config.as_bytes(), |_| {})?;
         }
         let words = ["join", "--config", "/dev/stdin"]
             .into_iter()
@@ -227,7 +225,7 @@ impl Fleet<'_> {
 
     pub(crate) fn stop_proxy(&self, site: Site<'_>) -> Result<(), FleetError> {
         let is_ours = self.file.endpoint.as_ref().is_some_and(|endpoint| endpoint.is_on(site.host));
-        if is_ours { site.connection.ask(&["endpoint", "proxy", "stop"], &[]).map(drop) } else { Ok(()) }
+        if is_ours { site.connection.query(&StopProxy) } else { Ok(()) }
     }
 
     /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the cluster file.
@@ -251,7 +249,7 @@ impl Fleet<'_> {
         let facts = member.query(&ObserveFacts)?;
         let config = documents(&[init_configuration(&facts)], &[]) + &changes.documents;
         let words = ["init", "phase", "upload-config", "all", "--config", "/dev/stdin"];
-        member.ask(&words, config.as_bytes())?;
+        site.operate(&words, config.as_bytes())?;
         if concerns_dns {
             site.operate(
                 &["init", "phase", "addon", "coredns", "--config", "/dev/stdin"],
@@ -324,25 +322,6 @@ impl Fleet<'_> {
         }
         Ok(document)
     }
-}
-
-/// The part of `endpoint proxy status -o json` that concerns the virtual address.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ProxyStatus {
-    virtual_address: Option<VirtualAddress>,
-}
-
-#[derive(Deserialize)]
-struct VirtualAddress {
-    here: bool,
-}
-
-/// Whether the host reports that its proxy holds the virtual address.
-fn holds_virtual_address(host: &Connection) -> bool {
-    let printed = host.ask(&["endpoint", "proxy", "status", "-o", "json"], &[]).ok();
-    let status = printed.and_then(|printed| serde_json::from_str::<ProxyStatus>(&printed).ok());
-    status.and_then(|status| status.virtual_address).is_some_and(|address| address.here)
 }
 
 /// Returns an `InitConfiguration` for running `init` phases on a node. It names the node's address, which on some hosts

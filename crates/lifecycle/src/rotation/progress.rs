@@ -27,7 +27,6 @@ pub enum RotationOutcome {
 
 /// What a rotation replaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Replacement {
     pub roots: Vec<Root>,
     /// An earlier release has begun the rotation, so the new CAs may have signed old keys. Only another rotation ends those

@@ -8,7 +8,7 @@ mod import;
 mod kubelet_serving;
 mod renew;
 pub mod requests;
-mod rotate_ca;
+pub(super) mod rotate_ca;
 pub(super) mod rotation_summary;
 mod signer_manifest;
 

@@ -64,16 +64,21 @@ pub fn abort(command: &Command<'_>) -> Result<(), Failure> {
 pub fn status(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let found = wait(rotation::status(command.context))?.map_err(|e| Failure::of(&e))?;
-    let (text, fields) = match &found {
+    let (text, document) = render_status(found.as_ref());
+    render::print(&format.render(&[document]).map_err(|e| Failure::of(&e))?.unwrap_or(text));
+    Ok(())
+}
+
+/// The status of a rotation, as text and as a document.
+pub fn render_status(found: Option<&(Progress, Dependents)>) -> (String, Document) {
+    let (text, fields) = match found {
         Some((progress, dependents)) => {
             (status_text(progress, dependents), status_fields(progress, dependents))
         }
         None => (NOT_UNDER_WAY.into(), Vec::new()),
     };
     let fields = [("underWay", Document::Bool(found.is_some()))].into_iter().chain(fields);
-    let rendered = format.render(&[Document::own_kind("CaRotationStatus", fields)]);
-    render::print(&rendered.map_err(|e| Failure::of(&e))?.unwrap_or(text));
-    Ok(())
+    (text, Document::own_kind("CaRotationStatus", fields))
 }
 
 fn certificate_key(command: &Command<'_>) -> Result<Option<CertificateKey>, Failure> {

@@ -14,10 +14,11 @@ use serde_json::{Value, json};
 
 use super::operator::identity;
 use super::story::{show, show_host_event};
-use super::{Command, Failure, Output, connect, file, holder, usage};
+use super::{Command, Failure, connect, file, holder, usage};
 use crate::cli::names;
+use crate::commands::certs::rotate_ca::render_status;
 use crate::commands::certs::rotation_summary::RotationSummary;
-use crate::render::{self, table};
+use crate::render::table;
 
 const USAGE: &str =
     "kubewright cluster rotate-ca FILE [start [ROOT...] | continue | status | finish | abort]";
@@ -43,13 +44,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (fleet, seen) = (&arrival.fleet, FleetState { hosts: arrival.hosts, ..FleetState::default() });
     let rotation = Rotation::of(fleet, &seen.hosts).map_err(failed)?;
     let Some((order, question)) = order else {
-        return match command.output {
-            Output::Text => rotation.status().map(|text| render::print(&text)),
-            Output::Json => rotation
-                .status_document()
-                .map(|status| command.report("", json!({ "result": "done", "status": status }))),
-        }
-        .map_err(failed);
+        let (text, status) = render_status(rotation.status().map_err(failed)?.as_ref());
+        command.report(&text, json!({ "result": "done", "status": status.to_value() }));
+        return Ok(());
     };
     command.confirm(Code("cluster.not-confirmed"), question)?;
     let holder = holder(command, &path);

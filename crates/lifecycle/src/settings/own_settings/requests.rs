@@ -1,12 +1,13 @@
 //! The requests about a node's own settings in a cluster file.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
 use super::arguments::{FormerArguments, follow_labels, set_arguments};
 use super::edits::FormerEdits;
-use super::patches::{PatchFiles, observe_patches, show_former_patches};
+use super::patches::{PatchFiles, keep_patches, observe_patches, show_former_patches};
 use super::{
     Arguments, BundleChanges, BundleContents, OwnChanges, OwnSettings, Received, compare_own_settings,
     compare_prepared, remember_own_settings,
@@ -165,5 +166,19 @@ impl Request for SaveFormerPatches {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(show_former_patches(agent.context)?)
+    }
+}
+
+/// Saves patches for `init`, `join` and `upgrade`. The answer is their directory.
+#[derive(Serialize, Deserialize)]
+pub struct PlacePatches(pub PatchFiles);
+
+impl Request for PlacePatches {
+    type Answer = PathBuf;
+    const NAME: &str = "placePatches";
+    const DOING: &str = "saving the patches";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(keep_patches(agent.context, &self.0)?)
     }
 }
