@@ -8,7 +8,7 @@ use host::Diagnostic;
 use host::diagnostic::Fault;
 use host::parallel::in_parallel;
 use lifecycle::function_check::requests::{
-    ChooseTrialPod, DeleteTrialPod, ObserveFunctionTargets, ProbeFunction,
+    ChooseTrialPod, DeleteTrialPod, ObserveFunctionTargets, ProbeFunction, ProbeImagePulls,
 };
 use lifecycle::function_check::{
     ATTEMPT_INTERVAL, FunctionCheck, FunctionDepth, FunctionFindings, FunctionOutcome, FunctionReport,
@@ -56,13 +56,15 @@ pub(super) struct NodeCheck<'a> {
     pub(super) timeout: Duration,
     /// Whether the change may have added network policies, so that a denied probe is what the user has asked for.
     pub(super) accepts_policies: bool,
+    /// Whether the node also asks the registries of its images.
+    pub(super) probes_pulls: bool,
     /// Whether Ctrl-C ends the check. One that decides on a rollback is finished.
     pub(super) is_interruptible: bool,
 }
 
 impl<'a> NodeCheck<'a> {
     pub(super) fn new(member: &'a Connection, node: &'a Connection, timeout: Duration) -> Self {
-        Self { member, node, timeout, accepts_policies: false, is_interruptible: true }
+        Self { member, node, timeout, accepts_policies: false, probes_pulls: false, is_interruptible: true }
     }
 
     /// Waits until the node is no worse than `before`, and reports the warnings.
@@ -123,7 +125,10 @@ impl<'a> NodeCheck<'a> {
         };
         let request =
             ObserveFunctionTargets { node: self.node.name.clone(), pod: chosen.insert(pod).clone() };
-        let report = self.node.query(&ProbeFunction(self.member.query(&request)?))?;
+        let mut report = self.node.query(&ProbeFunction(self.member.query(&request)?))?;
+        if self.probes_pulls {
+            report = report.or(&self.node.query(&ProbeImagePulls)?);
+        }
         let counts = |outcome: &FunctionOutcome| {
             !self.accepts_policies || !matches!(outcome, FunctionOutcome::MayBeDenied(_))
         };

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use host::parallel::in_parallel;
-use lifecycle::function_check::requests::{ListUncheckedNodes, MarkUnchecked};
+use lifecycle::function_check::requests::{ListUncheckedNodes, MarkUnchecked, ProbeImagePulls};
 use lifecycle::function_check::{FunctionReport, RECOVERY_TIMEOUT};
 use lifecycle::node::requests::{ObserveNodeService, UncordonNode};
 
@@ -140,6 +140,10 @@ impl<'a> Run<'a> {
                     .replaced
                     .extend(former.map(|it| ((step.action, step.host.clone()), Some(it))));
             }
+            if concerns_pulls(step) {
+                let pulls = site.connection.query(&ProbeImagePulls)?;
+                lock(&self.gate).verdicts.entry(subject.into()).and_modify(|it| *it = it.clone().or(&pulls));
+            }
             self.mark_unchecked(member, subject)?;
         }
         let worked = work();
@@ -222,6 +226,7 @@ impl<'a> Run<'a> {
             if is_slow { RECOVERY_TIMEOUT } else { timeout_of_node(changed.map(|it| it.elapsed())) };
         let check = NodeCheck {
             accepts_policies: step.is_some_and(|step| step.entry.is_some()),
+            probes_pulls: step.is_some_and(concerns_pulls),
             is_interruptible: recovery != Some(Recovery::RollBack),
             ..NodeCheck::new(member, node, timeout)
         };
@@ -242,8 +247,8 @@ impl<'a> Run<'a> {
 
     /// Records on a Node what works there. A node on which nothing was seen to work has nothing to lose.
     pub(super) fn mark_unchecked(&self, member: &Connection, node: &str) -> Result<(), FleetError> {
-        let working = lock(&self.gate).verdicts.get(node).map(FunctionReport::working);
-        match working.filter(|working| *working != FunctionReport::default()) {
+        let verdict = lock(&self.gate).verdicts.get(node).cloned();
+        match verdict.filter(|verdict| verdict.working() != FunctionReport::default()) {
             None => Ok(()),
             before => member.query(&MarkUnchecked { node: node.into(), before }),
         }
@@ -264,6 +269,11 @@ impl<'a> Run<'a> {
     pub(super) fn is_suspect(&self, node: &str) -> bool {
         lock(&self.gate).suspects.contains(node)
     }
+}
+
+/// The Pod of the check pulls no image, and asking registries takes seconds. So only these steps ask them.
+fn concerns_pulls(step: &Step) -> bool {
+    matches!(step.action, Action::SetHttpProxy | Action::SetRegistries)
 }
 
 /// After an API server has restarted, kube-proxy and the kubelets take their time to watch it again, whatever the node's own state is.

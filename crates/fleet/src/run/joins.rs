@@ -54,7 +54,9 @@ impl<'a> Run<'a> {
     /// Gives a node that has just joined the verdict that it has to equal: that on its peer. It gets none if the cluster may be
     /// meant to stay without a Pod network for now.
     pub(super) fn expect_new_node(&self, host: &HostSpec) -> Result<(), FleetError> {
-        let of_peer = self.peer_of(host.role).and_then(|peer| lock(&self.gate).verdicts.get(peer).cloned());
+        let of_peer = self
+            .peer_of(host.role)
+            .and_then(|peer| lock(&self.gate).verdicts.get(peer).map(expected_of_peers));
         let is_ready = |peer: &FunctionReport| peer.new_obstacle(&FunctionReport::default()).is_none();
         let gets_network = (self.fleet.file.network.is_some() && self.gets_initialized(host))
             || self.order.plan.initialization.as_ref().is_some_and(|it| it.concerns(&host.name));
@@ -125,4 +127,10 @@ impl<'a> Run<'a> {
             [Function::Service, Function::PodStart].map(|function| (function, FunctionOutcome::Works));
         turned_off.map(|function| (function, FunctionOutcome::Fails(String::new()))).chain(working).collect()
     }
+}
+
+/// What fails on one node may fail on its peers too. What only depends on its own host says nothing of them.
+fn expected_of_peers(verdict: &FunctionReport) -> FunctionReport {
+    let excuses = verdict.iter().filter(|(_, outcome)| **outcome != FunctionOutcome::Works);
+    verdict.working().or(&excuses.map(|(function, outcome)| (function.clone(), outcome.clone())).collect())
 }
