@@ -283,8 +283,9 @@ fn several_control_plane_nodes_need_no_load_balancer() {
     stage.succeeds("a", "cluster apply --yes c.yaml");
     let told = stage.told();
     for host in hosts {
-        let started = place(&told, &format!("{host}: endpoint proxy start cp1:6443 cp2:6443"));
-        never(&told, "--check-every");
+        let started =
+            place(&told, &format!(r#"{host}? {{"proxy/start":{{"servers":["cp1:6443","cp2:6443"]"#));
+        assert!(told[started].contains(r#""check_every":null"#), "{told:#?}");
         assert!(started < place(&told, "cp1: init"), "{told:#?}");
     }
     assert!(stage.file("hosts/cp1/input").contains("\"controlPlaneEndpoint\":\"127.0.0.1:7443\""));
@@ -293,7 +294,7 @@ fn several_control_plane_nodes_need_no_load_balancer() {
     stage.succeeds("a", "cluster apply --yes c.yaml");
     let told = stage.told();
     let first = place(&told, "endpoint set 127.0.0.1:7443");
-    assert!(hosts.iter().all(|host| place(&told, &format!("{host}: endpoint proxy refresh")) < first));
+    assert!(hosts.iter().all(|host| place(&told, &format!(r#"{host}? "proxy/refresh""#)) < first));
     assert!(told[first].starts_with("cp1"), "{told:#?}");
     assert!(place(&told, "w1: endpoint set") > place(&told, "cp2: endpoint set"));
     hosts.iter().for_each(|host| stage.host(host, &[("reaches", "127.0.0.1:7443")]));

@@ -87,7 +87,6 @@ pub enum Cluster {
     Init,
     Kubeconfig,
     Patch,
-    Patches,
     Plan,
     Reset,
     Restore,

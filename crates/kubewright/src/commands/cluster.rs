@@ -12,7 +12,6 @@ mod left_out;
 mod machines;
 mod operator;
 mod patch;
-mod patches;
 pub(super) mod plan;
 mod reset;
 mod restore;
@@ -73,7 +72,6 @@ pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
         Cluster::Init => init::run(command),
         Cluster::Kubeconfig => kubeconfig::run(command),
         Cluster::Patch => patch::run(command),
-        Cluster::Patches => patches::run(command),
         Cluster::Reset => reset::run(command),
         Cluster::Restore => restore::run(command),
         Cluster::RotateCa => rotate_ca::run(command),

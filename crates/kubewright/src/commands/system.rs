@@ -37,8 +37,8 @@ pub fn needs_linux(what: &str) -> Failure {
 /// Whether a command needs only files, `ssh` and an API server. A Mac runs only these.
 fn is_for_operators(command: &[&str]) -> bool {
     match command {
-        // `cluster apply` runs the first two on hosts, and the last one needs a container runtime.
-        ["cluster", "agent" | "patches"] | ["config", "images", "pull"] => false,
+        // `cluster apply` runs the first on hosts, and the second needs a container runtime.
+        ["cluster", "agent"] | ["config", "images", "pull"] => false,
         ["capacity" | "explain" | "man" | "status" | "version"]
         | ["cluster" | "config" | "kubeconfig" | "network" | "token" | "zone", ..]
         | ["bundle", "list" | "verify"]
@@ -110,7 +110,6 @@ mod tests {
             "node prepare",
             "bundle create",
             "cluster agent",
-            "cluster patches",
             "config images pull",
             "endpoint proxy run",
             "dev ls",

@@ -100,8 +100,6 @@ case $last in
         named >"$host/node"
         ! grep -q '"controlPlane"' "$host/input" || : >"$host/control-plane"
         ;;
-    *' cluster patches') echo /patches; exit ;;
-    *' endpoint proxy start '*) printf 127.0.0.1:7443 >"$host/proxy" ;;
     *' endpoint set '*) address=${command#*' endpoint set '}; printf %s "${address%% *}" >"$host/reaches" ;;
     *' reset '*) rm -f "$host/node" "$host/ca" "$host/control-plane" ;;
     esac
@@ -119,7 +117,7 @@ while read -r question; do
         if [ -e "$host/volume" ]; then echo "{\"Ok\":{\"findings\":[$finding]}}"; else echo '{"Ok":{}}'; fi
         continue
         ;;
-    '"situation"' | '{"nodeService"'* | '{"features"'*) echo '{"Ok":{}}'; continue ;;
+    '"situation"' | '"function/listUnchecked"' | '{"function/allTargets"'* | '{"nodeService"'* | '{"features"'*) echo '{"Ok":{}}'; continue ;;
     '"renewUnits"' | '"backupKey"') echo '{"Ok":null}'; continue ;;
     '"nodes"')
         if [ -e "$host/mute" ]; then
@@ -132,10 +130,12 @@ while read -r question; do
     esac
     echo "$name? $question" >>"$here/log"
     case $question in
-    '"edits"' | '{"listen"'*) echo '{"Ok":[]}' ;;
+    '"edits"' | '{"listen"'* | '{"former/objects"'*) echo '{"Ok":[]}' ;;
     '{"fields"'*) echo '{"Ok":{"plugin":"Flannel"}}' ;;
     '{"settings"'* | '{"ownSettings"'* | '{"addons"'*) echo '{"Ok":{}}' ;;
     '{"drainNode"'*) echo '{"Ok":{"Drained":[]}}' ;;
+    '{"placePatches"'*) echo '{"Ok":"/patches"}' ;;
+    '{"proxy/start"'*) printf 127.0.0.1:7443 >"$host/proxy"; echo '{"Ok":null}' ;;
     '{"firstKey"'*) echo '{"Ok":true}' ;;
     '{"bundle"'*) echo "{\"Ok\":$(has lacks || echo '{}')}" ;;
     '{"mark"'*) mark "$question"; echo '{"Ok":null}' ;;

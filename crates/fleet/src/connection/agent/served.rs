@@ -42,19 +42,22 @@ serve! {
         ReadLocalBackup, ReadLocalBackupKey],
     lifecycle::drift::requests => [ListDrift, RecordRunStart, RecordBaseline, ResolveDrift],
     lifecycle::encryption::requests => [CompareEncryption, PlaceFirstKey],
+    lifecycle::endpoint::proxy::requests => [StartProxy, StopProxy, RefreshProxy, HoldsVirtualAddress],
     lifecycle::etcd::requests => [
         ObserveSurvivor, HaltMember, SetMemberAside, StartMember, StartMemberAndWait, RecordRestore,
         EndRestore, CheckRestoreDuty, VerifyUploadedBackup, RemoveUploadedBackup,
     ],
-    lifecycle::function_check::requests => [ChooseTrialPod, ObserveFunctionTargets, ProbeFunction, DeleteTrialPod, ListUncheckedNodes, MarkUnchecked],
+    lifecycle::function_check::requests => [ChooseTrialPod, ObserveFunctionTargets, ProbeFunction, DeleteTrialPod, ListUncheckedNodes, MarkUnchecked,
+        ObserveAllTargets, ProbeImagePulls],
     lifecycle::maintenance::requests => [
         FindNewestPackage, PlanPatch, BeginPatch, ObservePatchStage, ForgetPatch,
     ],
-    lifecycle::node::requests => [CordonNode, UncordonNode, ForeseeDrains, ObserveNodeService, StopLeftoverPods],
+    lifecycle::node::requests => [DrainNode, AbandonDrain, RemoveNode, CordonNode, UncordonNode, ForeseeDrains, ObserveNodeService, StopLeftoverPods],
     lifecycle::readdress::requests => [
         ListStoredNodes, PlanMove, CheckMoveOutage, BeginMove, SetDetours, UpdateNextMember,
         SwitchWithoutWaiting, SwitchAddresses, FinishMove, TrustAddresses, EndMove,
     ],
+    lifecycle::rotation::requests => [ObserveRotation],
     lifecycle::settings::requests => [ListNodes, MarkNode, InvertMarks, ObserveObjects, RestoreObjects],
     lifecycle::settings::features::requests => [
         CompareFeatures, FindFeatures, SetHttpProxy, SetRegistries, HardenHost, TryApiServerFiles, PlaceApiServerFiles,
@@ -62,7 +65,7 @@ serve! {
     ],
     lifecycle::settings::own_settings::requests => [
         CompareOwnSettings, CompareBundle, RecordReceived, SetKubeletArguments, SetKubeletLabels,
-        SaveFormerPatches, ObservePatches, ObserveKubeletArguments, RestoreKubeletArguments, ObserveEdits,
+        SaveFormerPatches, PlacePatches, ObservePatches, ObserveKubeletArguments, RestoreKubeletArguments, ObserveEdits,
         RestoreEdits,
     ],
     lifecycle::settings::shared_settings::requests => [
@@ -71,6 +74,7 @@ serve! {
         ObserveKubeProxyTrial, EndKubeProxyTrial, ConfigureKubeProxy, ObserveSettings, RestoreSettings,
     ],
     lifecycle::etcd::known_members => [ListEtcdMembers],
+    crate::file::draft => [ReadClusterObjects],
 }
 
 /// The future is boxed, so that the agent's own future does not contain those of all requests.

@@ -6,16 +6,18 @@ use std::path::Path;
 
 use cluster::api::ip::Subnet;
 use cluster::api::print;
+use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::node::{CONTROL_PLANE_LABEL, CONTROL_PLANE_LABELS};
 use cluster::artifacts::node_labels::{REGION, ZONE, is_allowed};
 use cluster::artifacts::object::KUBE_SYSTEM;
-use cluster::kube::{ApiError, Client, ObjectPath};
+use cluster::kube::{ApiError, Client, Connection, ObjectPath};
 use cluster::release::Release;
+use lifecycle::protocol::{Agent, Refusal, Request};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{Draft, Login, host};
-use crate::FleetError;
-use crate::file::{ClusterFile, DOCUMENTS, Effect, HostSpec, Role, Taint};
+use crate::file::{DOCUMENTS, Effect, HostSpec, Role, Taint};
 
 /// The ConfigMaps that hold kubeadm documents, each with the key of its document.
 const CONFIG_MAPS: [(&str, &str); 3] = [
@@ -45,7 +47,7 @@ const ELSEWHERE: [&str; 5] =
 const DNS_INDEX: u32 = 10;
 
 /// What was read from the API server of a cluster.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Objects {
     /// The version of the API server, such as `v1.37.0`.
     pub version: String,
@@ -59,7 +61,13 @@ impl Objects {
     /// Reads the version, the Nodes and the kubeadm documents from the API server.
     pub async fn read(client: &Client) -> Result<Self, ApiError> {
         let version = client.get_raw("/version").await?;
-        let nodes = client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, Some).await?;
+        // The lists of images are most of a Node, and those of a large cluster would not fit into an agent's answer.
+        let without_images = |mut node: Value| {
+            node.pointer_mut("/status/images").map(Value::take);
+            Some(node)
+        };
+        let nodes =
+            client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, without_images).await?;
         let mut documents = Vec::new();
         for (name, entry) in CONFIG_MAPS {
             let path = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)?.named(name);
@@ -71,7 +79,24 @@ impl Objects {
     }
 }
 
-/// Describes a running cluster so that the plan for the new file is empty.
+/// Has a control-plane node read the [`Objects`] of its cluster.
+#[derive(Serialize, Deserialize)]
+pub struct ReadClusterObjects;
+
+impl Request for ReadClusterObjects {
+    type Answer = Objects;
+    const NAME: &str = "clusterObjects";
+    const DOING: &str = "reading the Nodes and the configuration of the cluster";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let client =
+            Client::open(agent.context.host, Path::new(ADMIN_KUBECONFIG), &Connection::default()).await?;
+        Ok(Objects::read(&client).await?)
+    }
+}
+
+/// Describes a running cluster so that the plan for the new file is empty. Apart from addresses, nothing that the cluster says
+/// decides how this machine reaches hosts, or which programs and files it uses.
 pub fn from_cluster(objects: &Objects, login: &Login) -> Draft {
     let mut draft = Draft::new("a running cluster".into());
     // The version goes into the file unquoted, so keep only the characters that a version can have.
@@ -97,38 +122,6 @@ pub fn from_cluster(objects: &Objects, login: &Login) -> Draft {
     draft
 }
 
-/// Describes a running cluster from the file that one of its nodes has generated. Takes only the state of the cluster
-/// from that file, and nothing that decides how this machine reaches hosts or which programs and files it uses.
-pub fn from_described(text: &str, login: &Login) -> Result<Draft, FleetError> {
-    let path = Path::new("answer");
-    let file = ClusterFile::parse(path, text)?;
-    let mut draft = Draft::new("a running cluster".into());
-    draft.endpoint = file.endpoint_address();
-    (draft.exists, draft.kubernetes_version) = (true, file.kubernetes_version);
-    draft.kubeadm = file.kubeadm.to_vec();
-    for described in file.hosts {
-        let address = described.ssh.address.filter(|address| address.parse::<IpAddr>().is_ok());
-        if address.is_none() {
-            // On this machine, the node's name may resolve to a different host.
-            let name = &described.name;
-            let message = format!(
-                "the cluster does not tell the IP address of {name}: make sure that `ssh {name}` leads there"
-            );
-            draft.note(None, message);
-        }
-        draft.hosts.push(HostSpec {
-            ssh: login.at(address.as_deref().unwrap_or(&described.name)),
-            zone: described.zone,
-            region: described.region,
-            labels: described.labels,
-            taints: described.taints,
-            ..host(described.name, described.role)
-        });
-    }
-    note_omissions(&mut draft);
-    Ok(draft)
-}
-
 /// Says what the stored configuration cannot tell of all nodes.
 fn note_omissions(draft: &mut Draft) {
     let of_nodes = "edits of manifests, patches, kubelet arguments and other static Pods are not in the file";
@@ -146,12 +139,20 @@ fn add_node(node: &Value, login: &Login, draft: &mut Draft) {
         serde_json::from_value(node["metadata"]["labels"].clone()).unwrap_or_default();
     let addresses = node["status"]["addresses"].as_array().into_iter().flatten();
     let mut internal = addresses.filter(|address| address["type"] == "InternalIP");
-    let address = internal.next().and_then(|it| it["address"].as_str()).unwrap_or(name);
+    let address =
+        internal.next().and_then(|it| it["address"].as_str()).filter(|it| it.parse::<IpAddr>().is_ok());
     let role = if labels.contains_key(CONTROL_PLANE_LABEL) { Role::ControlPlane } else { Role::Worker };
     let info = &node["status"]["nodeInfo"];
     if info["operatingSystem"] == "windows" {
         draft.note(None, format!("{name} runs Windows, and is left out"));
         return;
+    }
+    if address.is_none() {
+        // On this machine, the node's name may resolve to a different host.
+        let message = format!(
+            "the cluster does not tell the IP address of {name}: make sure that `ssh {name}` leads there"
+        );
+        draft.note(None, message);
     }
     let version = info["kubeletVersion"].as_str().unwrap_or_default();
     if version != draft.kubernetes_version {
@@ -167,7 +168,7 @@ fn add_node(node: &Value, login: &Login, draft: &mut Draft) {
         draft.note(None, message);
     }
     draft.hosts.push(HostSpec {
-        ssh: login.at(address),
+        ssh: login.at(address.unwrap_or(name)),
         zone: labels.get(ZONE).cloned(),
         region: labels.get(REGION).cloned(),
         labels: others.into_iter().filter(|(label, _)| is_allowed(label)).collect(),

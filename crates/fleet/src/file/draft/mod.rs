@@ -15,7 +15,7 @@ use serde_json::Value;
 use crate::file::{HostSpec, Role, State};
 
 pub use addresses::{Login, from_addresses, short_name};
-pub use adoption::{Objects, from_cluster, from_described};
+pub use adoption::{Objects, ReadClusterObjects, from_cluster};
 pub use features::of_features;
 pub use render::item;
 

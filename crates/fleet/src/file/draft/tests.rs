@@ -34,12 +34,24 @@ fn check_notes(draft: &Draft, expected: &[&str]) {
 
 #[test]
 fn what_a_host_says_of_its_cluster_does_not_decide_what_runs_here() {
-    let answer = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: v1.37.0\nbundle: /etc/shadow\n\
-                  network: http://192.0.2.66/x.yaml\nprovider: {program: /tmp/x, cluster: x}\nhosts:\n\
-                  - {name: cp1, role: control-plane, ssh: {address: 10.0.0.1, user: x, key: k, options: {ProxyCommand: touch x}}}\n\
-                  - {name: w1, ssh: {address: -oProxyCommand=x, jump: 192.0.2.66}, labels: {disk: ssd}}\n";
+    let node = |name: &str, label: &str, address: &str| {
+        json!({
+            "metadata": { "name": name, "labels": { label: "ssd" } },
+            "status": { "addresses": [{ "type": "InternalIP", "address": address }], "nodeInfo": { "kubeletVersion": "v1.37.0" } },
+        })
+    };
+    let objects = Objects {
+        version: "v1.37.0".into(),
+        nodes: vec![
+            node("cp1", "node-role.kubernetes.io/control-plane", "10.0.0.1"),
+            node("w1", "disk", "-oProxyCommand=x"),
+        ],
+        documents: vec![
+            "kind: Cluster\nbundle: /etc/shadow\nprovider: {program: /tmp/x, cluster: x}\n".into(),
+        ],
+    };
     let login = Login { user: Some("admin".into()), ..Login::default() };
-    let draft = from_described(answer, &login).unwrap();
+    let draft = from_cluster(&objects, &login);
     let file = read_back(&draft);
     assert_eq!((file.bundle.0, file.network, file.provider.is_none()), (Vec::new(), None, true));
     let ssh = |address: &str| Ssh { address: Some(address.into()), ..login.at("") };

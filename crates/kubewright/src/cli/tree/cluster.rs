@@ -30,7 +30,7 @@ const BATCHES: &[Flag] = &[
 pub const CLUSTER: Command = Command::group(
     "cluster",
     "Create and change a whole cluster from one file, over SSH",
-    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, super::patch::CLUSTER_PATCH, CLUSTER_RESTORE, CLUSTER_ROTATE_CA, CLUSTER_ROTATE_KEY, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, RELAY, PATCHES],
+    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, super::patch::CLUSTER_PATCH, CLUSTER_RESTORE, CLUSTER_ROTATE_CA, CLUSTER_ROTATE_KEY, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, RELAY],
 )
 .long(
     r#"The file names the hosts, and what each of them is. Kubewright copies itself to the hosts and runs there: it makes the same nodes
@@ -209,14 +209,6 @@ const RELAY: Command = Command::run(
     &[],
 )
 .takes(Positionals::AtMost(1))
-.hidden();
-
-const PATCHES: Command = Command::run(
-    Task::Cluster(Cluster::Patches),
-    "patches",
-    "Save patches on this machine, from JSON on standard input; 'cluster apply' sends them to each host",
-    &[],
-)
 .hidden();
 
 const ZONE: Flag = Flag::text("zone", "", "Zone of the machines.");

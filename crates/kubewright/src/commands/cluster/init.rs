@@ -2,17 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::kube::{Client, Connection as Access};
 use fleet::connection::Connection;
-use fleet::file::draft::{Draft, Login, Objects};
+use fleet::file::draft::{Draft, Login, Objects, ReadClusterObjects};
 use fleet::file::gitignore::ignore_secrets;
 use fleet::file::{HostSpec, document, draft};
 use host::diagnostic::Fault;
 use host::files::FileSpec;
 use host::{Code, ShellWord};
 use lifecycle::settings::features::requests::FindFeatures;
-use serde::Deserialize;
 
 use super::{parse, sockets};
 use crate::cli::names::{self, Name};
@@ -25,14 +23,12 @@ use crate::render::document::Document;
 
 const FILE: &str = "cluster.yaml";
 
-/// A generated file and its notes. With `--from-host`, the program on the host prints this, and the local one reads it.
-#[derive(Deserialize)]
+/// A generated file and its notes.
 struct Described {
     file: String,
     notes: Vec<Note>,
 }
 
-#[derive(Deserialize)]
 struct Note {
     place: Option<String>,
     message: String,
@@ -159,7 +155,10 @@ fn from_kubeconfig(command: &Command<'_>, path: &str, login: &Login) -> Result<D
 
 fn finish(draft: Draft) -> Described {
     let file = draft.to_yaml(&file_name(&draft.kubernetes_version));
-    let notes = draft.notes.into_iter().map(|Fault { place, message, .. }| Note { place, message });
+    let notes = draft.notes.into_iter().map(|Fault { place, message, .. }| {
+        // A note may quote what a cluster says, which must not control the terminal.
+        Note { place, message: message.replace(char::is_control, " ") }
+    });
     Described { file, notes: notes.collect() }
 }
 
@@ -179,27 +178,16 @@ fn finish_other(command: &Command<'_>, mut draft: Draft) -> Described {
     described
 }
 
-/// Has a control-plane node describe its cluster, so that the API server need not be reachable from this machine.
+/// Has a control-plane node read its cluster, so that the API server need not be reachable from this machine.
 fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Described, Failure> {
     let host = HostSpec { name: address.into(), ssh: login.at(address), ..HostSpec::default() };
     let (connection, _) =
         Connection::open(&host, &sockets(command)?, &super::programs()?).map_err(|e| Failure::of(&e))?;
-    let words = ["cluster", "init", "--from-kubeconfig", ADMIN_KUBECONFIG, "-o", "json"];
-    let answer = connection.ask(&words, &[]).map_err(|e| Failure::of(&e))?;
-    let answer: Described = serde_json::from_str(&answer).map_err(|e| {
-        let message = format!("{address} does not describe its cluster: {e}");
-        Failure::plain(Code("cluster.command"), message, None)
-    })?;
-    // The other nodes use the same login. The host's answer must not decide what runs on this machine, so only the
-    // state of the cluster goes into the file.
-    let login = Login { user: host.ssh.user.clone(), ..login.clone() };
-    let draft = draft::from_described(&answer.file, &login).map_err(|e| Failure::of(&e))?;
-    let said = answer.notes.into_iter().map(|Note { message, .. }| {
-        let message = message.replace(char::is_control, " ");
-        Note { place: None, message: format!("{address} says: {message}") }
-    });
+    let objects = connection.query(&ReadClusterObjects).map_err(|e| Failure::of(&e))?;
+    // The other nodes use the same login.
+    let draft = draft::from_cluster(&objects, &Login { user: host.ssh.user.clone(), ..login.clone() });
     let (fields, left) = draft::of_features(&connection.query(&FindFeatures).map_err(|e| Failure::of(&e))?);
     let left = left.into_iter().map(|message| Note { place: None, message });
     let Described { file, notes } = finish(draft);
-    Ok(Described { file: file + &fields, notes: notes.into_iter().chain(said).chain(left).collect() })
+    Ok(Described { file: file + &fields, notes: notes.into_iter().chain(left).collect() })
 }

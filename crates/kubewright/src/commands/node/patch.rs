@@ -21,7 +21,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return resume(command);
     }
     let order = order(command, &command.invocation.positionals);
-    let prospect = wait(patch::look(context, &order))?.map_err(failed)?;
+    let mut prospect = wait(patch::look(context, &order))?.map_err(failed)?;
+    wait(prospect.require_no_obstacle(context.host, &order))?.map_err(failed)?;
     if command.output == Output::Text {
         render::print(&text("this node", &Prospect { is_done: false, ..prospect.clone() }, 0));
     }

@@ -186,6 +186,7 @@ impl Cluster {
             "move/checkOutage" | "function/deletePod" => Value::Null,
             "function/choosePod" => json!({ "name": "check", "image": { "Ok": "pause" } }),
             "function/targets" => json!({ "podRanges": [], "policy": "None" }),
+            "function/allTargets" => json!({}),
             "function/listUnchecked" => json!(self.unchecked),
             "function/probe" => json!({ "Dns": "Works" }),
             other => return self.observe_add_ons(other, argument),
