@@ -10,7 +10,7 @@ use lifecycle::agent::requests::{
 };
 use lifecycle::function_check::requests::{DeleteTrialPod, ObserveFunctionTargets, ProbeFunction};
 use lifecycle::maintenance::requests::ObservePatchStage;
-use lifecycle::node::requests::UncordonNode;
+use lifecycle::node::requests::{AbandonDrain, DrainNode, UncordonNode};
 use lifecycle::protocol::{Request, wire};
 use lifecycle::settings::requests::ListNodes;
 use lifecycle::settings::shared_settings::requests::{
@@ -31,10 +31,12 @@ const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 /// The requests that are sent again if the session ends before their answer. Any other may have taken effect, so the next run
 /// has to observe the host first.
 const REPEATABLE: &[&str] = &[
+    AbandonDrain::NAME,
     CheckReadiness::NAME,
     CheckReleaseReadiness::NAME,
     ConfirmClusterLock::NAME,
     DeleteTrialPod::NAME,
+    DrainNode::NAME,
     ListNodes::NAME,
     ObserveFacts::NAME,
     ObserveFunctionTargets::NAME,
