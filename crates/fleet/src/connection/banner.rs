@@ -9,10 +9,16 @@ const END_OF_BANNER: &str = "end-of-banner";
 /// So many bytes at the end of a banner are kept, in case the command never starts.
 const KEPT_BYTES: usize = 4 << 10;
 
-/// Returns the line for the user's login shell that marks the end of the banner, and then runs `command`.
+/// Returns the line for the user's login shell that marks the end of the banner, and then runs `command` in `sh`.
+///
+/// The shells of Bourne's family, fish, csh and Nushell differ in what a quote, a backslash, `!` and a line end mean between
+/// single quotes. So these travel as the octal escapes of `printf`.
 pub(crate) fn after_banner(command: &str) -> String {
-    // Not every login shell can redirect to standard error.
-    format!("echo {END_OF_BANNER}; sh -c 'echo {END_OF_BANNER} >&2'; {command}")
+    let mut script = format!("echo {END_OF_BANNER}; echo {END_OF_BANNER} >&2; {command}");
+    for special in ['\\', '\'', '!', '\n'] {
+        script = script.replace(special, &format!("\\0{:03o}", u32::from(special)));
+    }
+    format!(r#"exec sh -c 'eval "$(printf %b "$1")"' sh '{script}'"#)
 }
 
 /// One stream of a command that was started with [`after_banner`]. If the command has never started, the stream has the
@@ -55,7 +61,22 @@ fn skip_banner(pipe: &mut impl Read) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use host::ShellWord;
+
     use super::*;
+    use crate::connection::session::tests::shell;
+
+    #[test]
+    fn words_arrive_as_they_are_in_a_line_that_all_shells_read_alike() {
+        let words =
+            ["it's", "a\\", "\\\\'", "!!", "x\ny\n", "$HOME `id`", "\"", "%s", "ä", "", "\\0041", "\\c"];
+        let command = format!("printf '%s|' {}", ShellWord::line(words));
+        let line = after_banner(&command);
+        assert!(!line.contains(['!', '\n']) && line.matches('\'').count() == 4, "{line}");
+        assert_eq!(line.matches('\\').count(), line.matches("\\0").count(), "{line}");
+        let printed = shell(&command).wait_with_output().unwrap().stdout;
+        assert_eq!(own_output(&printed, b""), (words.join("|") + "|").into_bytes());
+    }
 
     /// Returns what is left of a stream that arrives in these two pieces.
     fn own_output(first: &[u8], second: &[u8]) -> Vec<u8> {

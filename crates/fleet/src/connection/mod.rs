@@ -98,11 +98,6 @@ impl Connection {
         self.transport.is_open()
     }
 
-    /// Starts the agent again, as after a reboot.
-    pub(crate) fn reopen(&self) -> Result<(), FleetError> {
-        self.confirm()
-    }
-
     /// Sends a heartbeat to the agent. Does nothing while a request is in progress, which sends its own.
     pub(crate) fn beat(&self) {
         self.transport.beat();

@@ -94,7 +94,7 @@ impl SshTransport {
              read -r question; echo \"{WANTED} $unpack\"; \
              exec $sudo sh -c {receive} sh \"$unpack\""
         );
-        let session = Session::of(self.spawn(&format!("exec sh -c {}", ShellWord::new(&script)))?);
+        let session = Session::of(self.spawn(&script)?);
         let Some(session) = session else { return Err(self.unfit("ssh has no output")) };
         session.ask(&wire::render_request(&ObserveFacts));
         let begin = Instant::now();

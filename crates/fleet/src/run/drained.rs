@@ -25,7 +25,7 @@ impl<'a> Run<'a> {
     /// Does the work of a step whose node is drained, and returns to service.
     pub(super) fn upgrade(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
         if let Some(order) = &self.order.plan.patch {
-            return self.without_member(site, || self.fleet.maintain(site, order, self.order.holder));
+            return self.without_member(site, || self.fleet.maintain(site, order));
         }
         if step.action == Action::UpgradeRuntime {
             let upgraded = self.fleet.upgrade_runtime(site, self.order.supplies.of(step.action, site)?);

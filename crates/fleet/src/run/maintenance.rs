@@ -3,7 +3,6 @@
 use crate::FleetError;
 use crate::connection::Site;
 use crate::connection::hosts::Fleet;
-use lifecycle::agent::requests::LockHost;
 use lifecycle::maintenance::patch::{Order, RETURN_TIMEOUT, Stage};
 use lifecycle::maintenance::requests::{BeginPatch, ObservePatchStage};
 use serde_json::json;
@@ -13,21 +12,18 @@ use std::time::{Duration, Instant};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Fleet<'_> {
-    /// Starts the patch of a host that is drained, and follows it. `holder` describes this run, for the host's lock.
-    pub(crate) fn maintain(&self, site: Site<'_>, order: &Order, holder: &str) -> Result<(), FleetError> {
+    /// Starts the patch of a host that is drained, and follows it. Ctrl-C does not end the wait.
+    pub(crate) fn maintain(&self, site: Site<'_>, order: &Order) -> Result<(), FleetError> {
         let host = site.connection;
         host.query(&BeginPatch(order.clone()))?;
         let (mut seen, mut told) = (Instant::now(), None);
         loop {
             thread::sleep(POLL_INTERVAL);
-            if !host.is_open() && host.reopen().is_ok() {
-                let _ = host.query(&LockHost { holder: holder.into() });
-            }
             let stage = match host.query(&ObservePatchStage) {
                 Ok(stage) => Some(stage),
-                // The host has answered, with the reason.
-                Err(error) if host.is_open() => return Err(error),
-                Err(_) => None,
+                // The host is rebooting. Each request tries to connect again.
+                Err(FleetError::ConnectionLost { .. }) => None,
+                Err(error) => return Err(error),
             };
             match stage.as_ref().map(Stage::activity) {
                 Some(None) => return Ok(()),

@@ -74,6 +74,9 @@ named() {
     sed -n 's/"kubeletExtraArgs":\[[^]]*\]//; s/.*"nodeRegistration":{[^}]*"name":"\([^"]*\)".*/\1/p' "$host/input" | tr -d '\n'
 }
 has banner
+# The script is the last word of the line for the login shell.
+eval "set -- $last"
+last=$(printf %b "$6")
 case $last in 'echo '*) eval "${last%%;*}" ;; esac
 case $last in
 *'cluster agent'*) printf %s "$last" >"$host/greeting" ;;
