@@ -5,7 +5,6 @@ pub mod agent;
 pub(crate) mod api_access;
 mod banner;
 mod c_library;
-mod commands;
 pub mod hosts;
 pub mod interrupt;
 pub(crate) mod lines;
@@ -22,7 +21,6 @@ mod site;
 mod ssh;
 mod transport;
 mod upload;
-mod uploads;
 mod way;
 
 use std::path::Path;
@@ -38,7 +36,6 @@ use crate::connection::programs::Programs;
 pub use crate::connection::upload::Upload;
 use crate::file::HostSpec;
 use advice::Adviser;
-pub(crate) use commands::COMMAND_SILENCE_TIMEOUT;
 use operation::OperationOutput;
 pub(crate) use probe::is_unresponsive;
 pub use relay::serve_relay;
@@ -126,17 +123,6 @@ impl Connection {
         self.transport.remove(path)
     }
 
-    /// Runs a command of this program, and returns what it prints.
-    pub fn ask(&self, words: &[&str], input: &[u8]) -> Result<String, FleetError> {
-        self.transport.output(words, input).map_err(|mut error| {
-            // The reason is what the command has printed, which ends with its help.
-            if let FleetError::Command { reason, .. } = &mut error {
-                *reason = Adviser { host: &self.name, words, has_input: !input.is_empty() }.fit(reason);
-            }
-            error
-        })
-    }
-
     /// The host's `status -o json`.
     pub(crate) fn status(&self) -> Result<Value, FleetError> {
         let printed = self.transport.status()?;
@@ -165,26 +151,14 @@ impl Connection {
         input: &[u8],
         event: impl Fn(&Value),
     ) -> Result<R, FleetError> {
-        let report = self.operate_with_timeout(COMMAND_SILENCE_TIMEOUT, words, input, event)?;
-        operation::parse_report(&self.name, words, &report)
-    }
-
-    /// Like [`Self::operate`], with a custom limit on how long the operation may print nothing.
-    pub(crate) fn operate_with_timeout(
-        &self,
-        silence_timeout: Duration,
-        words: &[&str],
-        input: &[u8],
-        event: impl Fn(&Value),
-    ) -> Result<Value, FleetError> {
         let mut output = OperationOutput::default();
         let adviser = Adviser { host: &self.name, words, has_input: !input.is_empty() };
         let mut on_line =
             |line: &str| output.read(line).map(|it| adviser.fit_event(it)).iter().for_each(&event);
-        match self.transport.operate(words, input, silence_timeout, &mut on_line)? {
+        match self.transport.operate(words, input, &mut on_line)? {
             // The caller does the rest of an unfinished operation. What it cannot do has been an event.
             Some(said) if output.report["result"] != "unfinished" => Err(output.into_error(adviser, said)),
-            _ => Ok(output.report),
+            _ => operation::parse_report(&self.name, words, &output.report),
         }
     }
 }

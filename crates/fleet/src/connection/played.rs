@@ -163,19 +163,14 @@ impl Transport for PlayedHost {
 
     fn beat(&self) {}
 
-    fn output(&self, words: &[&str], input: &[u8]) -> Result<String, FleetError> {
-        self.succeed(&title(words), Call::Command { words, input })
-    }
-
     fn status(&self) -> Result<String, FleetError> {
-        self.output(&["status"], &[])
+        self.succeed("status", Call::Command { words: &["status"], input: &[] })
     }
 
     fn operate(
         &self,
         words: &[&str],
         input: &[u8],
-        _: Duration,
         on_line: &mut dyn FnMut(&str),
     ) -> Result<Option<String>, FleetError> {
         let report = self.call(Call::Command { words, input });
@@ -186,7 +181,8 @@ impl Transport for PlayedHost {
     }
 
     fn execute(&self, words: &[String], line: &(dyn Fn(&str) + Sync)) -> Result<(), FleetError> {
-        self.output(&Vec::from_iter(words.iter().map(String::as_str)), &[])?.lines().for_each(line);
+        let words = Vec::from_iter(words.iter().map(String::as_str));
+        self.succeed(&title(&words), Call::Command { words: &words, input: &[] })?.lines().for_each(line);
         Ok(())
     }
 

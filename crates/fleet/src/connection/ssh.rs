@@ -2,7 +2,9 @@
 //!
 //! All commands share one SSH connection. This program is uploaded to the host once and runs there.
 
+mod commands;
 mod link;
+mod uploads;
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -19,7 +21,7 @@ use lifecycle::agent::requests::ObserveFacts;
 use lifecycle::protocol::uploads::{DIRECTORY, PROGRAM_PREFIX};
 use lifecycle::protocol::{Request, wire};
 
-use super::commands::LIVENESS_CHECK_INTERVAL;
+use self::commands::{COMMAND_SILENCE_TIMEOUT, LIVENESS_CHECK_INTERVAL};
 use super::receive::{NOT_EXECUTABLE, WANTED, is_there, receive_program};
 use super::transport::{Transport, failed, refused, title};
 use super::{Upload, c_library, way};
@@ -258,11 +260,6 @@ impl Transport for SshTransport {
         }
     }
 
-    fn output(&self, words: &[&str], input: &[u8]) -> Result<String, FleetError> {
-        self.require_agent()?;
-        self.succeed(&title(words), &self.line(words), input)
-    }
-
     fn status(&self) -> Result<String, FleetError> {
         let words = ["status", "--kubeconfig", ADMIN_KUBECONFIG, "-o", "json"];
         // Status 1 says that something is broken.
@@ -274,12 +271,11 @@ impl Transport for SshTransport {
         &self,
         words: &[&str],
         input: &[u8],
-        silence_timeout: Duration,
         on_line: &mut dyn FnMut(&str),
     ) -> Result<Option<String>, FleetError> {
         self.require_agent()?;
         let child = self.start(&format!("exec {}", self.line(&[words, &["-o", "json"]].concat())), input)?;
-        self.attend(&title(words), child, LIVENESS_CHECK_INTERVAL, silence_timeout, |line| {
+        self.attend(&title(words), child, LIVENESS_CHECK_INTERVAL, COMMAND_SILENCE_TIMEOUT, |line| {
             on_line(line);
             Ok(())
         })
@@ -320,7 +316,6 @@ impl Transport for SshTransport {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::connection::COMMAND_SILENCE_TIMEOUT;
     use crate::connection::session::tests::shell;
 
     /// Returns the output of `command`, on a host whose agent is the shell script `answers`.

@@ -23,9 +23,6 @@ pub(super) trait Transport: Debug + Send + Sync {
     /// Sends a heartbeat to the agent, unless a request is in progress.
     fn beat(&self);
 
-    /// Runs a command that has to succeed, and returns what it prints.
-    fn output(&self, words: &[&str], input: &[u8]) -> Result<String, FleetError>;
-
     /// Returns what `status -o json` prints, also if it finds a fault.
     fn status(&self) -> Result<String, FleetError>;
 
@@ -35,7 +32,6 @@ pub(super) trait Transport: Debug + Send + Sync {
         &self,
         words: &[&str],
         input: &[u8],
-        silence_timeout: Duration,
         on_line: &mut dyn FnMut(&str),
     ) -> Result<Option<String>, FleetError>;
 

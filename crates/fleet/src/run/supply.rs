@@ -15,7 +15,7 @@ use crate::connection::hosts::{Arrival, Fleet, PARALLEL_QUERIES, all};
 use crate::connection::{Site, Upload};
 use crate::file::State;
 use crate::plan::Action;
-use crate::run::changes::receive;
+use lifecycle::settings::own_settings::requests::RecordReceived;
 
 /// The names of uploaded files on a host.
 const BUNDLE: &str = "bundle";
@@ -144,7 +144,7 @@ impl Fleet<'_> {
         let Some(bundle) = bundle else { return upgrade(&["--packages"]) };
         let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
         upgrade(&["--bundle", &path, "--digest", &bundle.digest])?;
-        receive(site.connection, Received::Bundle(bundle.contents.clone()))?;
+        site.connection.query(&RecordReceived(Received::Bundle(bundle.contents.clone())))?;
         site.connection.forget_file(&path)
     }
 

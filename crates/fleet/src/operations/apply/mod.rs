@@ -18,9 +18,8 @@ use std::path::Path;
 use host::Diagnostic;
 use kubeadm::{Context, Event};
 
-pub use operator::{Confirmation, Notice, Operator, Purpose};
+pub use operator::{Confirmation, Notice, Operator, Purpose, RejectedFiles};
 pub use scope::Scope;
-pub use trial::RejectedFiles;
 
 use self::scope::{Agreement, Consent};
 use crate::FleetError;

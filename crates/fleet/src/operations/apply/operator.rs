@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use kubeadm::actions::bundled::Pin;
 
-use super::RejectedFiles;
 use crate::FleetError;
 use crate::connection::hosts::Arrival;
 use crate::file::ClusterFile;
@@ -108,4 +107,13 @@ pub enum Notice<'a> {
     },
     /// A sentence on a line of the cluster file that was changed, or that the user has to change.
     FileNote(&'a str),
+}
+
+/// The API server has not started in the sandbox with the files and settings of the cluster file. Nothing was changed.
+#[derive(Debug)]
+pub struct RejectedFiles {
+    /// The host whose sandbox has tried them.
+    pub host: String,
+    /// The API server's complaint.
+    pub reason: String,
 }

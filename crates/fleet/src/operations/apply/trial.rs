@@ -3,18 +3,9 @@
 use lifecycle::sandbox::Verdict;
 
 use super::scope::Consent;
-use super::{Confirmation, Convergence, Notice, Operator};
+use super::{Confirmation, Convergence, Notice, Operator, RejectedFiles};
 use crate::connection::hosts::Fleet;
 use crate::plan::Plan;
-
-/// The API server has not started in the sandbox with the files and settings of the cluster file. Nothing was changed.
-#[derive(Debug)]
-pub struct RejectedFiles {
-    /// The host whose sandbox has tried them.
-    pub host: String,
-    /// The API server's complaint.
-    pub reason: String,
-}
 
 impl<O: Operator> Convergence<'_, O> {
     /// Refuses files that the API server rejects. If the sandbox cannot run, the user decides.

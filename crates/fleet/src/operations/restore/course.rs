@@ -6,7 +6,9 @@ use lifecycle::backup::Inventory;
 use lifecycle::etcd::restore::guard::{Kinship, PresentData, RestoreObjection, RestoreScope};
 use lifecycle::etcd::restore_notes::{EndpointMove, RestoreRecord};
 
-use super::{BackupWish, Choice, Interrupted, Remains, RestoreWish, endpoint, identity, refused};
+use super::{
+    BackupWish, Choice, Interrupted, Observation, Remains, RestoreWish, endpoint, identity, refused,
+};
 use crate::FleetError;
 use crate::file::{ClusterFile, Role};
 use crate::observed::only_own_nodes;
@@ -22,17 +24,6 @@ const EXTERNAL: &str = "if `kubewright etcd create` has made its hosts and they 
   2. unpack it: age -d -i KEY backup.tar.age | tar -x. The certificates of etcd's clients are below files/
   3. restore etcd.db on etcd's hosts, at their former addresses: etcdutl snapshot restore --bump-revision 1000000000 --mark-compacted
   4. run this command again with --recover, which takes etcd as it is";
-
-/// All that a decision rests on, besides the file and the wish.
-#[derive(Clone, Copy, Debug)]
-pub struct Observation<'a> {
-    /// The hosts and their members.
-    pub remains: &'a Remains,
-    /// The backup, if [`super::needs_backup`] has asked for one.
-    pub backup: Option<&'a Inventory>,
-    /// The members of the backup that still accept connections, on hosts that the file does not list.
-    pub elsewhere: &'a [String],
-}
 
 /// Where the data comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]

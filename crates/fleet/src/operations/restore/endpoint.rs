@@ -71,14 +71,3 @@ fn founder<'a>(file: &'a ClusterFile, remains: &'a Remains) -> Option<(&'a HostS
         Some(_) => 2,
     })
 }
-
-/// The steps that point the surviving workers to the new endpoint. A worker with its own route to the API servers keeps it.
-pub(super) fn steps(file: &ClusterFile, remains: &Remains, course: &Course) -> Vec<Step> {
-    let Some(EndpointMove { from, to }) = &course.moved_endpoint else { return Vec::new() };
-    // An interrupted run may have changed a kubeconfig, and not yet restarted its kubelet.
-    let is_unfinished = course.resumed.as_ref().is_some_and(|record| !record.is_cleaned);
-    let follows = |used: &String| is_same_address(used, from) || is_unfinished && is_same_address(used, to);
-    let workers =
-        remains.nodes(file, Role::Worker).filter(|(_, facts)| facts.reaches.as_ref().is_some_and(follows));
-    workers.map(|(host, _)| Step::new(host, Action::SwitchEndpoint)).collect()
-}

@@ -9,7 +9,7 @@ use lifecycle::backup::requests::ListWaitingBackups;
 use lifecycle::etcd::requests::ObserveSurvivor;
 use lifecycle::etcd::survivor::Survivor;
 
-use super::{Course, Remains, endpoint, preparation};
+use super::{Course, Remains, steps};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::connection::hosts::{Fleet, PARALLEL_QUERIES, all};
@@ -140,9 +140,9 @@ impl Restore<'_> {
             .steps
             .pop_if(|step| step.action == Action::Init)
             .map(|step| Step::new(&step.host, Action::Refound));
-        let (founder, followers) = (Vec::from_iter(founder), endpoint::steps(file, remains, course));
+        let (founder, followers) = (Vec::from_iter(founder), steps::of_followers(file, remains, course));
         let changes = [clearing, founding.steps.clone(), course.steps(remains), founder, followers].concat();
-        let steps = [preparation::steps(file, remains, course, &changes), changes].concat();
+        let steps = [steps::of_preparation(file, remains, course, &changes), changes].concat();
         Ok((Plan { steps, api_servers: founding.api_servers, ..Plan::default() }, seen))
     }
 }

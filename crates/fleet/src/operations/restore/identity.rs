@@ -7,12 +7,23 @@ use host::{Code, ShellWord};
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::backup::Inventory;
 
-use super::{BackupWish, Choice, Observation, Remains, RestoreWish, refused};
+use super::{BackupWish, Choice, Remains, RestoreWish, refused};
 use crate::FleetError;
 use crate::file::endpoint::is_same_address;
 use crate::file::{CA, ClusterFile, NEW_UIDS, Role, UID};
 use crate::observed::is_of_cluster;
 use crate::plan::{target, twin_of};
+
+/// All that a decision rests on, besides the file and the wish.
+#[derive(Clone, Copy, Debug)]
+pub struct Observation<'a> {
+    /// The hosts and their members.
+    pub remains: &'a Remains,
+    /// The backup, if [`super::needs_backup`] has asked for one.
+    pub backup: Option<&'a Inventory>,
+    /// The members of the backup that still accept connections, on hosts that the file does not list.
+    pub elsewhere: &'a [String],
+}
 
 const FOREIGN: Code = Code("etcd.snapshot-foreign");
 

@@ -27,6 +27,7 @@ mod preparation;
 mod remains;
 mod run;
 mod source;
+mod steps;
 #[cfg(test)]
 mod tests;
 mod wish;

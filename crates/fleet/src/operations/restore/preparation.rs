@@ -9,43 +9,13 @@ use lifecycle::etcd::preparation::RestoreDuty;
 use lifecycle::etcd::requests::{CheckRestoreDuty, RemoveUploadedBackup};
 use lifecycle::etcd::restore::uploaded;
 
+use super::steps::is_preparation;
 use super::{Course, Data, REPEAT, Remains, Restore, RestoreOrder, RestoreWish};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::connection::hosts::{PARALLEL_QUERIES, all};
 use crate::file::{ClusterFile, Role};
 use crate::plan::{Action, Step};
-
-/// The steps that prepare the `later` ones. A resumed run has none: its data is in place, and must be served again soon.
-pub(super) fn steps(file: &ClusterFile, remains: &Remains, course: &Course, later: &[Step]) -> Vec<Step> {
-    if course.resumed.is_some() {
-        return Vec::new();
-    }
-    let hosts_with = |actions: &[Action]| -> Vec<&str> {
-        later.iter().filter(|step| actions.contains(&step.action)).map(|step| step.host.as_str()).collect()
-    };
-    let receivers = hosts_with(&[Action::Restore, Action::Reconcile, Action::Refound]);
-    let mut checked = receivers.clone();
-    if let Data::Copy(first) = &course.data {
-        let is_stacked = first.as_ref().is_none_or(|host| remains.hosts.contains_key(host));
-        let stacked = file.present(Role::ControlPlane).filter(|_| is_stacked).map(|host| host.name.as_str());
-        for host in hosts_with(&[Action::Rejoin]).into_iter().chain(stacked) {
-            if !checked.contains(&host) {
-                checked.push(host);
-            }
-        }
-    }
-    let verifiers = hosts_with(&[Action::Restore]);
-    [(Action::CheckRoom, checked), (Action::UploadBackup, receivers), (Action::VerifyBackup, verifiers)]
-        .into_iter()
-        .flat_map(|(action, hosts)| hosts.into_iter().map(move |host| Step::new(host, action)))
-        .collect()
-}
-
-/// Whether a step with this action belongs to [`Restore::prepare`].
-pub(super) fn is_preparation(action: Action) -> bool {
-    matches!(action, Action::CheckRoom | Action::UploadBackup | Action::VerifyBackup)
-}
 
 /// The advice if a restore ends before its first change.
 pub(super) fn advice(remains: &Remains, wish: &RestoreWish) -> String {

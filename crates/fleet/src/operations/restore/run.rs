@@ -15,7 +15,7 @@ use lifecycle::reconcile::RECONCILE_COMMAND;
 use serde_json::json;
 
 use super::leftovers::StepReport;
-use super::preparation::is_preparation;
+use super::steps::is_preparation;
 use super::{BackupWish, Choice, Course, Data, Leftovers, Remains, Restore, RestoreWish};
 use crate::FleetError;
 use crate::connection::hosts::all;

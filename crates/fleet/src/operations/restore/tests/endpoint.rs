@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 use crate::file::Endpoint;
-use crate::operations::restore::endpoint::steps;
+use crate::operations::restore::steps::of_followers;
 
 const LOST: &str = "10.0.0.0:6443";
 const NEW: &str = "10.0.9.9:6443";
@@ -25,7 +25,7 @@ fn moved(stored: &str, in_file: Option<&str>) -> Case {
 /// The new endpoint, and the workers that follow.
 fn followers(case: &Case) -> (Option<String>, Vec<String>) {
     let course = case.decide(Choice::Open).unwrap();
-    let hosts = steps(&case.file, &case.remains, &course).into_iter().map(|step| step.host).collect();
+    let hosts = of_followers(&case.file, &case.remains, &course).into_iter().map(|step| step.host).collect();
     (course.moved_endpoint.map(|moved| moved.to), hosts)
 }
 

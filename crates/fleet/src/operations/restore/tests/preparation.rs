@@ -58,7 +58,7 @@ fn play(case: &Case, failing: &'static str) -> (Vec<String>, bool) {
 fn preparation_of(case: &Case, later: &[(&str, Action)]) -> String {
     let later = Vec::from_iter(later.iter().map(|(host, action)| Step::new(host, *action)));
     let course = case.decide(Choice::Force).unwrap();
-    words(&crate::operations::restore::preparation::steps(&case.file, &case.remains, &course, &later))
+    words(&crate::operations::restore::steps::of_preparation(&case.file, &case.remains, &course, &later))
 }
 
 #[test]

@@ -5,17 +5,17 @@ use std::process::Child;
 use std::thread;
 use std::time::Duration;
 
-use super::ssh::SshTransport;
-use super::transport::{confirm, failed};
+use super::SshTransport;
 use crate::FleetError;
 use crate::connection::banner::WithoutBanner;
 use crate::connection::lines;
 use crate::connection::lines::{Complaint, Lines, Silence};
+use crate::connection::transport::{confirm, failed};
 
 /// While a command prints nothing, the host is checked at this interval.
 pub(super) const LIVENESS_CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// The longest time that a command may print nothing, unless it was given a longer timeout.
-pub(crate) const COMMAND_SILENCE_TIMEOUT: Duration = Duration::from_secs(3600);
+/// The longest time that a command may print nothing.
+pub(super) const COMMAND_SILENCE_TIMEOUT: Duration = Duration::from_secs(3600);
 /// The exit status with which `ssh` reports its own failure. No command of Kubewright has it.
 const SSH_FAILURE: i32 = 255;
 /// The size limit for the output of a command.

@@ -7,15 +7,15 @@ use host::ShellWord;
 use lifecycle::agent::requests::PrepareUpload;
 use lifecycle::protocol::uploads::DIRECTORY;
 
+use super::SshTransport;
 use super::commands::{COMMAND_SILENCE_TIMEOUT, LIVENESS_CHECK_INTERVAL};
-use super::receive::receive_file;
-use super::ssh::SshTransport;
-use super::transport::{confirm, failed, query};
 use crate::FleetError;
 use crate::connection::interrupt;
 use crate::connection::lines::Silence;
 use crate::connection::pace::Pace;
+use crate::connection::receive::receive_file;
 use crate::connection::session::Session;
+use crate::connection::transport::{confirm, failed, query};
 use crate::connection::upload::Upload;
 
 /// Each part costs a round trip and a process on the host, so those of a large file are large on a quick link.
