@@ -1,5 +1,6 @@
 //! Ctrl-C: asks a run that holds its locks to end at its next safe point. At any other time, it ends the process.
 
+use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Once, OnceLock};
 use std::{io, process, thread};
@@ -18,6 +19,10 @@ static IS_REQUESTED: AtomicBool = AtomicBool::new(false);
 static DEFERRALS: AtomicUsize = AtomicUsize::new(0);
 static PRINT: OnceLock<fn(&str)> = OnceLock::new();
 
+thread_local! {
+    static IS_POSTPONED: Cell<bool> = const { Cell::new(false) };
+}
+
 /// Lets the runs of this process catch SIGINT and SIGTERM. `print` shows the user that a signal has arrived.
 pub fn enable(print: fn(&str)) {
     PRINT.get_or_init(|| print);
@@ -25,7 +30,16 @@ pub fn enable(print: fn(&str)) {
 
 /// Fails if the user has asked the run to end. Call it wherever the work may be cut.
 pub(crate) fn check() -> Result<(), FleetError> {
-    if IS_REQUESTED.load(Ordering::Relaxed) { Err(FleetError::Interrupted) } else { Ok(()) }
+    let is_due = IS_REQUESTED.load(Ordering::Relaxed) && !IS_POSTPONED.get();
+    if is_due { Err(FleetError::Interrupted) } else { Ok(()) }
+}
+
+/// Does work that must not be cut: meanwhile, [`check`] passes on this thread.
+pub(crate) fn postponed<T>(work: impl FnOnce() -> T) -> T {
+    let before = IS_POSTPONED.replace(true);
+    let result = work();
+    IS_POSTPONED.set(before);
+    result
 }
 
 /// Whether a first Ctrl-C would let the step under way finish.

@@ -58,13 +58,11 @@ pub(super) struct NodeCheck<'a> {
     pub(super) accepts_policies: bool,
     /// Whether the node also asks the registries of its images.
     pub(super) probes_pulls: bool,
-    /// Whether Ctrl-C ends the check. One that decides on a rollback is finished.
-    pub(super) is_interruptible: bool,
 }
 
 impl<'a> NodeCheck<'a> {
     pub(super) fn new(member: &'a Connection, node: &'a Connection, timeout: Duration) -> Self {
-        Self { member, node, timeout, accepts_policies: false, probes_pulls: false, is_interruptible: true }
+        Self { member, node, timeout, accepts_policies: false, probes_pulls: false }
     }
 
     /// Waits until the node is no worse than `before`, and reports the warnings.
@@ -88,9 +86,7 @@ impl<'a> NodeCheck<'a> {
     ) -> Result<FunctionReport, FleetError> {
         let (mut check, mut pod, mut has_slept) = (begin(), None, false);
         let mut repeat = || loop {
-            if self.is_interruptible {
-                interrupt::check()?;
-            }
+            interrupt::check()?;
             let start = Instant::now();
             let report = match self.attempt(&mut pod) {
                 Ok(report) => report,

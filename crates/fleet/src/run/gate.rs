@@ -16,7 +16,7 @@ use super::rollback::FormerSettings;
 use super::{HostEvent, PARALLEL_STEPS, Run, lock};
 use crate::FleetError;
 use crate::connection::hosts::Fleet;
-use crate::connection::{Connection, Site};
+use crate::connection::{Connection, Site, interrupt};
 use crate::file::Role;
 use crate::plan::{Action, Gate, GateScope, Plan, Recovery, Restart, Step};
 
@@ -155,9 +155,11 @@ impl<'a> Run<'a> {
         }
         worked?;
         match gate {
-            Gate::Node(_) => {
+            Gate::Node(recovery) => {
                 site.begin(CHECKING);
-                self.require_pass(subject, Some(step))
+                // A later run could not roll back, because only this one knows the former settings.
+                let check = || self.require_pass(subject, Some(step));
+                if recovery == Recovery::RollBack { interrupt::postponed(check) } else { check() }
             }
             Gate::Later(_) => {
                 lock(&self.gate).awaited.insert(step.host.clone(), step.clone());
@@ -173,7 +175,12 @@ impl<'a> Run<'a> {
         if let Some((step, node)) = last.and_then(|step| Some((step, self.subject_of(step)?)))
             && !self.is_cut_short()
         {
-            self.check_alone(node, Some(step)).unwrap_or_else(|error| self.fail(step, error));
+            let check = || self.check_alone(node, Some(step)).unwrap_or_else(|error| self.fail(step, error));
+            if step.action.gate() == Gate::Cluster(Recovery::RollBack) {
+                interrupt::postponed(check)
+            } else {
+                check()
+            }
         }
     }
 
@@ -227,7 +234,6 @@ impl<'a> Run<'a> {
         let check = NodeCheck {
             accepts_policies: step.is_some_and(|step| step.entry.is_some()),
             probes_pulls: step.is_some_and(concerns_pulls),
-            is_interruptible: recovery != Some(Recovery::RollBack),
             ..NodeCheck::new(member, node, timeout)
         };
         let (verdict, findings) =

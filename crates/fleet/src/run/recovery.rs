@@ -8,6 +8,7 @@ use lifecycle::node::requests::CordonNode;
 use super::function_check::{DIAGNOSIS, faults_of};
 use super::{HostEvent, Run, lock};
 use crate::FleetError;
+use crate::connection::interrupt;
 use crate::file::Role;
 use crate::plan::{Action, Gate, Recovery, Step};
 
@@ -22,7 +23,9 @@ impl Run<'_> {
                 self.gate_of(&step).and_then(Gate::recovery).filter(|_| !error.says_nothing_of_nodes());
             let error = match recovery.zip(self.subject_of(&step)) {
                 None => error,
-                Some((Recovery::RollBack, node)) => self.roll_back(&step, node, error),
+                Some((Recovery::RollBack, node)) => {
+                    interrupt::postponed(|| self.roll_back(&step, node, error))
+                }
                 Some((recovery, node)) => self.leave_worse(node, recovery, error),
             };
             self.outcome().failed.push((step.host, error));

@@ -8,7 +8,9 @@ use lifecycle::addons::manifests::requests::{CheckReadiness, CheckReleaseReadine
 use lifecycle::agent::requests::{
     ConfirmClusterLock, LockCluster, LockHost, ObserveFacts, ObserveSituation, RelockHost, UnlockCluster,
 };
-use lifecycle::function_check::requests::{DeleteTrialPod, ObserveFunctionTargets, ProbeFunction};
+use lifecycle::function_check::requests::{
+    ChooseTrialPod, DeleteTrialPod, MarkUnchecked, ObserveFunctionTargets, ProbeFunction, ProbeImagePulls,
+};
 use lifecycle::maintenance::requests::ObservePatchStage;
 use lifecycle::node::requests::{AbandonDrain, DrainNode, UncordonNode};
 use lifecycle::protocol::{Request, wire};
@@ -37,12 +39,15 @@ const REPEATABLE: &[&str] = &[
     ConfirmClusterLock::NAME,
     DeleteTrialPod::NAME,
     DrainNode::NAME,
+    ChooseTrialPod::NAME,
     ListNodes::NAME,
+    MarkUnchecked::NAME,
     ObserveFacts::NAME,
     ObserveFunctionTargets::NAME,
     ObservePatchStage::NAME,
     ObserveSituation::NAME,
     ProbeFunction::NAME,
+    ProbeImagePulls::NAME,
     UncordonNode::NAME,
 ];
 
