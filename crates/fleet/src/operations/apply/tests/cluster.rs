@@ -22,6 +22,8 @@ use crate::connection::played::Call;
 /// The hash of the CA of every cluster that is created.
 pub(super) const AUTHORITY: &str = "sha256:1111111111111111111111111111111111111111111111111111111111111111";
 pub(super) const CLUSTER_UID: &str = "11111111-1111-1111-1111-111111111111";
+/// With this value of `maxPods`, no check of function passes.
+pub(super) const HARMFUL_MAX_PODS: u8 = 1;
 /// The shared settings that the cluster knows, by kind and field.
 const SETTINGS: [(&str, &str); 2] =
     [("KubeletConfiguration", "maxPods"), ("ClusterConfiguration", "apiServer.certSANs")];
@@ -34,6 +36,8 @@ pub(super) struct Machine {
     pub(super) settings: Vec<Value>,
     /// No SSH server responds at its address.
     pub(super) is_off: bool,
+    /// No check of function passes on it.
+    pub(super) is_broken: bool,
     has_recorded_settings: bool,
 }
 
@@ -141,7 +145,10 @@ impl Cluster {
             }
             "nodes" | "move/storedNodes" => json!(Vec::from_iter(self.nodes.values())),
             "edits" => json!([]),
-            "situation" | "features" | "foreseeDrains" | "nodeService" => json!({}),
+            "situation" | "features" | "foreseeDrains" => json!({}),
+            "nodeService" => {
+                json!({ "isCordonedByUs": self.nodes[argument["node"].as_str().unwrap()].is_cordoned_by_us })
+            }
             "etcdMembers" | "confirm" | "backupKey" => Value::Null,
             "backupBefore" => json!(lifecycle::backup::BackupBefore::default()),
             "olderManifests" => json!(false),
@@ -184,6 +191,12 @@ impl Cluster {
                 json!({ "note": note, "certificates": [], "signedElsewhere": [], "ofOthers": [], "warnings": [] })
             }
             "move/checkOutage" | "function/deletePod" => Value::Null,
+            // A check gives up at once on a node that names no Pod.
+            "function/choosePod"
+                if machine.is_broken || machine.settings.first() == Some(&json!(HARMFUL_MAX_PODS)) =>
+            {
+                Value::Null
+            }
             "function/choosePod" => json!({ "name": "check", "image": { "Ok": "pause" } }),
             "function/targets" => json!({ "podRanges": [], "policy": "None" }),
             "function/allTargets" => json!({}),
@@ -235,6 +248,7 @@ impl Cluster {
             // A drain that a played host refuses has cordoned nothing.
             "abandonDrain" => return json!(false),
             "removeNode" => _ = self.nodes.remove(argument["node"].as_str().unwrap()),
+            "cordon" => self.node(argument["node"].as_str().unwrap()).is_cordoned_by_us = true,
             "uncordon" => self.node(argument["node"].as_str().unwrap()).is_cordoned_by_us = false,
             "mark" => {
                 let request: MarkRequest = from_value(argument.clone()).unwrap();

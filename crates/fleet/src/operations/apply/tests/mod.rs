@@ -3,6 +3,7 @@
 mod cloud;
 mod cluster;
 mod failures;
+mod gate;
 mod off_workers;
 mod user;
 
@@ -137,8 +138,8 @@ fn a_changed_file_changes_the_cluster() {
     let log = world.apply(&Script::default());
     let expected = [
         ("cp1", ConfigureCluster),
-        ("cp1", ConfigureNode),
         ("w1", ConfigureNode),
+        ("cp1", ConfigureNode),
         ("w1", Mark),
         ("cp2", Remove),
     ];

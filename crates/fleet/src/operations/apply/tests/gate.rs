@@ -1,0 +1,52 @@
+//! Changes that make a node worse.
+
+use super::cluster::{Cluster, HARMFUL_MAX_PODS};
+use super::user::{Script, World};
+use super::{MORE_PODS, VERSION};
+
+/// A running cluster of cp1, cp2 and w1. The machine w2 is not in its file.
+fn with_spare_machine() -> World {
+    let mut world = World::of_empty_hosts(VERSION);
+    world.cluster = Cluster::of_machines(&["cp1", "cp2", "w1", "w2"], VERSION);
+    assert_eq!(world.apply(&Script::default()).code(), None);
+    world
+}
+
+#[test]
+fn a_harmful_setting_reaches_one_worker_and_is_rolled_back() {
+    let mut world = World::running(VERSION);
+    let before = world.clone();
+    world.file.push_str(&MORE_PODS.replace("200", &HARMFUL_MAX_PODS.to_string()));
+    let log = world.apply(&Script::default());
+    assert_eq!(log.code(), Some("cluster.not-working"), "{log:?}");
+    let changed = log.changes.iter().filter(|change| change.contains(" upgrade node"));
+    assert_eq!(Vec::from_iter(changed.map(|change| change.split(' ').next())), [Some("w1"); 2], "{log:?}");
+    assert_eq!(world.cluster, before.cluster);
+}
+
+#[test]
+fn no_node_leaves_until_its_replacement_works() {
+    let mut world = with_spare_machine();
+    world.edit("name: w1,", "name: w1, state: absent,");
+    world.file.push_str("- {name: w2}\n");
+    world.cluster.machines.get_mut("w2").unwrap().is_broken = true;
+    // The second run has no step for the new node, and still knows that it has not passed.
+    for _ in 0..2 {
+        let log = world.apply(&Script::default());
+        assert_eq!(log.code(), Some("cluster.not-working"), "{log:?}");
+        assert_eq!(["w1", "w2"].map(|name| world.cluster.nodes[name].is_cordoned_by_us), [false, true]);
+    }
+    world.cluster.machines.get_mut("w2").unwrap().is_broken = false;
+    assert_eq!(world.apply(&Script::default()).code(), None);
+    assert_eq!(Vec::from_iter(world.cluster.nodes.keys()), ["cp1", "cp2", "w2"]);
+    assert!(world.cluster.unchecked.is_empty() && !world.cluster.nodes["w2"].is_cordoned_by_us);
+}
+
+#[test]
+fn a_node_that_failed_before_refuses_nothing() {
+    let mut world = World::running(VERSION);
+    world.cluster.machines.get_mut("w1").unwrap().is_broken = true;
+    world.file.push_str(MORE_PODS);
+    assert_eq!(world.apply(&Script::default()).code(), None);
+    assert!(world.cluster.machines.values().all(|machine| machine.settings[0] == 200));
+}
