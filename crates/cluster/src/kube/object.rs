@@ -30,7 +30,7 @@ const fn kind(api_version: &'static str, kind: &'static str, plural: &'static st
 }
 
 /// Every kind the program reads or writes.
-const KINDS: [Kind; 35] = [
+const KINDS: [Kind; 36] = [
     kind("v1", "Namespace", "namespaces", false),
     kind("v1", "Node", "nodes", false),
     kind("v1", "Pod", "pods", true),
@@ -58,6 +58,7 @@ const KINDS: [Kind; 35] = [
     kind("coordination.k8s.io/v1", "Lease", "leases", true),
     kind("storage.k8s.io/v1", "CSINode", "csinodes", false),
     kind("storage.k8s.io/v1", "StorageClass", "storageclasses", false),
+    kind("v1", "LimitRange", "limitranges", true),
     kind("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets", true),
     kind("apiregistration.k8s.io/v1", "APIService", "apiservices", false),
     kind("apiextensions.k8s.io/v1", "CustomResourceDefinition", "customresourcedefinitions", false),

@@ -24,7 +24,6 @@ mod upload;
 mod way;
 
 use std::path::Path;
-use std::time::Duration;
 
 use lifecycle::agent::facts::HostFacts;
 use serde::de::{DeserializeOwned, IgnoredAny};

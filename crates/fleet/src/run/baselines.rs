@@ -32,7 +32,7 @@ impl<'a> Run<'a> {
         if let Some(step) = self.first_change().filter(|_| !self.outcome().is_cut_short)
             && let Err(error) = self.fleet.begin_all(&self.order.plan.edits)
         {
-            self.fail(step, error);
+            self.stop(&step.host, error);
         }
     }
 
@@ -48,7 +48,7 @@ impl<'a> Run<'a> {
         if let Err(error) = recorded
             && self.outcome().failed.is_empty()
         {
-            self.fail(step, error);
+            self.stop(&step.host, error);
         }
     }
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use host::parallel::in_parallel;
 use lifecycle::function_check::requests::{ListUncheckedNodes, MarkUnchecked, ProbeImagePulls};
-use lifecycle::function_check::{FunctionReport, RECOVERY_TIMEOUT};
+use lifecycle::function_check::{Function, FunctionOutcome, FunctionReport, RECOVERY_TIMEOUT};
 use lifecycle::node::requests::{ObserveNodeService, UncordonNode};
 
 use super::function_check::{CHECKING, NodeCheck, faults_of};
@@ -70,7 +70,21 @@ impl<'a> Run<'a> {
         let nodes: BTreeSet<&str> =
             plan.steps.iter().filter_map(subject).chain(suspects.keys().map(String::as_str)).collect();
         let mut verdicts =
-            self.fleet.observe_function(member, &Vec::from_iter(nodes), self.order.on_event)?.0;
+            self.fleet.observe_function(member, &Vec::from_iter(nodes.clone()), self.order.on_event)?.0;
+        verdicts.retain(|node, verdict| suspects.contains_key(node) || unmade_because(verdict).is_none());
+        let again = Vec::from_iter(nodes.into_iter().filter(|node| !verdicts.contains_key(*node)));
+        for (node, verdict) in self.fleet.observe_function(member, &again, self.order.on_event)?.0 {
+            // Without a verdict, the gate would let any change pass.
+            if let Some(reason) = unmade_because(&verdict) {
+                let help = "nothing was changed; run the command again once the cluster responds, or find the cause: kubewright doctor";
+                return Err(FleetError::unfit(
+                    &node,
+                    &format!("it cannot be checked before the change: {reason}"),
+                    Some(help.into()),
+                ));
+            }
+            verdicts.insert(node, verdict);
+        }
         for (node, worked) in &suspects {
             let now = verdicts.remove(node).unwrap_or_default();
             verdicts.insert(node.clone(), worked.clone().or(&now));
@@ -275,6 +289,14 @@ impl<'a> Run<'a> {
     pub(super) fn is_suspect(&self, node: &str) -> bool {
         lock(&self.gate).suspects.contains(node)
     }
+}
+
+/// Why no check at all could be made. Any attempt that reaches the node finds out whether it reaches Services.
+fn unmade_because(verdict: &FunctionReport) -> Option<&str> {
+    verdict.iter().find_map(|found| match found {
+        (Function::Service, FunctionOutcome::Unknown(reason)) => Some(reason.as_str()),
+        _ => None,
+    })
 }
 
 /// The Pod of the check pulls no image, and asking registries takes seconds. So only these steps ask them.

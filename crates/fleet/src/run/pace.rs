@@ -50,7 +50,13 @@ impl<'a> Run<'a> {
 
     /// Runs the steps that are `left` of those of all `workers`, one at a time until a worker that worked before has passed. Returns the rest.
     fn first_worker(&self, workers: &[&Step], left: Vec<&'a Step>) -> Vec<&'a Step> {
-        let is_proof = |step: &Step| workers.contains(&step) && !self.order.plan.down.contains(&step.host);
+        let verdicts = lock(&self.gate).verdicts.clone();
+        let has_worked = |node| {
+            !self.order.plan.down.contains(node)
+                && verdicts.get(node).is_none_or(|it| it.first_fault().is_none())
+        };
+        let proofs = Vec::from_iter(workers.iter().copied().filter(|step| has_worked(&step.host)));
+        let is_proof = |step: &Step| proofs.contains(&step);
         let (mut left, mut again) = (left.into_iter(), Vec::new());
         while !self.outcome().done.iter().any(is_proof)
             && let Some(step) = left.next()

@@ -9,11 +9,10 @@ use lifecycle::agent::facts::HostFacts;
 use lifecycle::backup::Inventory;
 use lifecycle::etcd::restore_notes::EndpointMove;
 
-use super::{Course, Remains, refused};
+use super::{Remains, refused};
 use crate::FleetError;
 use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, HostSpec, Role};
-use crate::plan::{Action, Step};
 
 /// Returns how the endpoint changes. Refuses one that is the address or the name of a lost node, because it would lead nowhere.
 pub(super) fn decide(

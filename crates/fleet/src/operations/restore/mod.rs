@@ -48,8 +48,9 @@ pub use run::RestoreSource;
 pub use source::{check_waiting, own_folder};
 pub use wish::{BackupWish, Choice, RestoreWish};
 
-use self::course::{Observation, decide, decide_abort};
+use self::course::{decide, decide_abort};
 use self::hosts::Restore;
+use self::identity::Observation;
 use self::run::RestoreOrder;
 use self::source::needs_backup;
 use crate::FleetError;

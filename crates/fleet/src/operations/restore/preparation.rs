@@ -10,11 +10,11 @@ use lifecycle::etcd::requests::{CheckRestoreDuty, RemoveUploadedBackup};
 use lifecycle::etcd::restore::uploaded;
 
 use super::steps::is_preparation;
-use super::{Course, Data, REPEAT, Remains, Restore, RestoreOrder, RestoreWish};
+use super::{Data, REPEAT, Remains, Restore, RestoreOrder, RestoreWish};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::connection::hosts::{PARALLEL_QUERIES, all};
-use crate::file::{ClusterFile, Role};
+use crate::file::Role;
 use crate::plan::{Action, Step};
 
 /// The advice if a restore ends before its first change.

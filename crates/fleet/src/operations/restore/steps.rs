@@ -1,6 +1,7 @@
 //! The steps that precede and follow the change of the data. Has no side effects.
 
-use super::endpoint::EndpointMove;
+use lifecycle::etcd::restore_notes::EndpointMove;
+
 use super::{Course, Data, Remains};
 use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, Role};

@@ -43,10 +43,11 @@ fn no_node_leaves_until_its_replacement_works() {
 }
 
 #[test]
-fn a_node_that_failed_before_refuses_nothing() {
+fn nothing_changes_if_a_node_cannot_be_checked() {
     let mut world = World::running(VERSION);
     world.cluster.machines.get_mut("w1").unwrap().is_broken = true;
     world.file.push_str(MORE_PODS);
-    assert_eq!(world.apply(&Script::default()).code(), None);
-    assert!(world.cluster.machines.values().all(|machine| machine.settings[0] == 200));
+    let before = world.clone();
+    assert_eq!(world.apply(&Script::default()).code(), Some("cluster.unreachable"));
+    assert_eq!(world, before);
 }
