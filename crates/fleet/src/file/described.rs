@@ -42,7 +42,7 @@ impl Changes {
         (
             Self::Rolling,
             "rolling",
-            "`apply` changes all nodes: control-plane nodes first, one after the other, then the worker nodes.",
+            "`apply` changes all nodes: one worker first, then each control-plane node, and then the other workers.",
         ),
         (Self::PerHost, "per host", "`apply` changes only the hosts concerned."),
         (Self::ThisRun, "this run", "It decides how the command works, and changes nothing in the cluster."),
