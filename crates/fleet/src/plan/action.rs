@@ -9,8 +9,8 @@ use self::Pace::{ControlPlaneFirst, ControlPlaneLast, OneByOne, Together, Worker
 use self::Pods::{Drains, KeepsPods};
 use self::Recovery::{Advise, Cordon, RollBack};
 use self::Restart::{
-    Addons, ApiServer, ContainerRuntime, ControllerManager, CoreDns, EndpointProxy, Etcd, Host, KubeProxy,
-    Kubelet, PodNetwork, Scheduler,
+    Addons, ApiServer, ContainerRuntime, ControllerManager, CoreDns, EndpointProxy, Etcd, KubeProxy, Kubelet,
+    PodNetwork, Scheduler, WholeHost,
 };
 
 /// How many hosts take an action at once. Ten workers go together, or `options.maxUnavailable` if they are drained.
@@ -54,7 +54,7 @@ pub enum Restart {
     /// The Pods of other add-ons.
     Addons,
     /// The whole host.
-    Host,
+    WholeHost,
 }
 
 /// The static Pods of a control-plane node.
@@ -338,7 +338,7 @@ actions! {
         ControlPlaneLast, [], KeepsPods, Exempt(LEAVES);
     /// Drains the node, installs the distribution's updates, and reboots it if needed.
     Maintain: "maintain", "drain and patch" =>
-        WorkerFirst, [Host], Drains, Node(Cordon("to roll back, downgrade the updated packages there, or undo your command"));
+        WorkerFirst, [WholeHost], Drains, Node(Cordon("to roll back, downgrade the updated packages there, or undo your command"));
 }
 
 impl Action {

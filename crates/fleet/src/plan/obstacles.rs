@@ -54,7 +54,7 @@ impl Plan {
         }
         let restarts = self.impact(step).restarts;
         NodeInterruption {
-            reboots: restarts.contains(&Restart::Host),
+            reboots: restarts.contains(&Restart::WholeHost),
             restarts_services: restarts.contains(&Restart::Kubelet)
                 || restarts.contains(&Restart::ContainerRuntime),
             stops_etcd: restarts.contains(&Restart::Etcd),

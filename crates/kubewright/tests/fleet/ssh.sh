@@ -121,6 +121,11 @@ while read -r question; do
         continue
         ;;
     '"situation"' | '"function/listUnchecked"' | '{"function/allTargets"'* | '{"nodeService"'* | '{"features"'*) echo '{"Ok":{}}'; continue ;;
+    '"function/choosePod"') echo '{"Ok":{"name":"check","image":{"Ok":"pause"}}}'; continue ;;
+    '{"function/targets"'*) echo '{"Ok":{"podRanges":[],"policy":"None"}}'; continue ;;
+    '{"function/probe"'*) echo '{"Ok":{"Service":"Works"}}'; continue ;;
+    '{"function/'*) echo '{"Ok":null}'; continue ;;
+    '"former/patches"' | '"former/edits"') echo '{"Ok":{}}'; continue ;;
     '"renewUnits"' | '"backupKey"') echo '{"Ok":null}'; continue ;;
     '"nodes"')
         if [ -e "$host/mute" ]; then

@@ -205,7 +205,8 @@ fn a_node_that_joins_later_is_awaited_also_by_a_run_without_steps_and_can_leave(
     let mut world = with_controller();
     assert_eq!(world.apply(&Script::default()).code(), None);
     world.file.push_str(WORKER);
-    assert_eq!(checked(&world.clone().apply(&Script::default())), ["w1"]);
+    // The new node is compared with cp1.
+    assert_eq!(checked(&world.clone().apply(&Script::default())), ["cp1", "w1"]);
     world.cluster.add_ons.is_controller_broken = true;
     for _ in 0..2 {
         let log = world.apply(&Script::default());

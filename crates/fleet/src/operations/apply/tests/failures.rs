@@ -143,7 +143,7 @@ fn a_node_that_is_not_seen_to_work_again_stops_an_upgrade_but_not_a_move() {
     let mut repaired = stopped.clone();
     let calls = repaired.apply(&Script::default()).calls;
     assert!(repaired.cluster.unchecked.is_empty() && repaired.cluster.nodes["w1"].version == VERSION);
-    let check = calls["cp2"].iter().position(|call| call == "function/choosePod").unwrap();
+    let check = calls["cp2"].iter().rposition(|call| call == "function/choosePod").unwrap();
     let log =
         stopped.apply(&Script { failing: Some(("cp2".into(), check, Mishap::Refusal)), ..Script::default() });
     assert_eq!(
