@@ -14,8 +14,8 @@ use lifecycle::maintenance::patch::Reboot;
 use lifecycle::settings::KnownNode;
 
 use super::Restart::{
-    ApiServer, ContainerRuntime, ControllerManager, CoreDns, EndpointProxy, Etcd, Host, KubeProxy, Kubelet,
-    Scheduler,
+    ApiServer, ContainerRuntime, ControllerManager, CoreDns, EndpointProxy, Etcd, KubeProxy, Kubelet,
+    Scheduler, WholeHost,
 };
 use super::action::CONTROL_PLANE;
 use super::{Action, Plan, Restart, Step, is_of_dns};

@@ -31,6 +31,8 @@ pub(super) struct GateState {
     pub(super) verdicts: BTreeMap<String, FunctionReport>,
     /// The nodes that an earlier run has changed, and that have not passed since.
     pub(super) suspects: BTreeSet<String>,
+    /// The suspects at the beginning of the run. None of them stands for other nodes, or has former settings to return to.
+    pub(super) first_suspects: BTreeSet<String>,
     /// The suspects that were cordoned when their check began.
     pub(super) uncordoned: BTreeSet<String>,
     /// The nodes that have yet to pass after a step with [`Gate::Later`], each with that step.
@@ -67,6 +69,7 @@ impl<'a> Run<'a> {
             _ => self.subject_of(step),
         };
         let suspects = self.fleet.suspects(plan)?;
+        lock(&self.gate).first_suspects = suspects.keys().cloned().collect();
         let nodes: BTreeSet<&str> =
             plan.steps.iter().filter_map(subject).chain(suspects.keys().map(String::as_str)).collect();
         let mut verdicts =
@@ -89,8 +92,8 @@ impl<'a> Run<'a> {
             let now = verdicts.remove(node).unwrap_or_default();
             verdicts.insert(node.clone(), worked.clone().or(&now));
         }
-        *lock(&self.gate) =
-            GateState { verdicts, suspects: suspects.into_keys().collect(), ..GateState::default() };
+        let mut state = lock(&self.gate);
+        (state.verdicts, state.suspects) = (verdicts, suspects.into_keys().collect());
         Ok(())
     }
 
@@ -114,16 +117,17 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// A node of this role that was Ready before the run, or else the member.
+    /// A node of this role that was Ready before the run, or else the member. A suspect is neither.
     pub(super) fn peer_of(&self, role: Role) -> Option<&'a str> {
         let plan = self.order.plan;
+        let is_trusted = |name: &&String| !lock(&self.gate).first_suspects.contains(*name);
         let is_fit = |name: &&String| {
             self.fleet.connections.contains_key(*name)
                 && !plan.down.contains(*name)
                 && !plan.creates_node(name)
         };
-        let peer = self.fleet.file.present(role).map(|host| &host.name).find(is_fit);
-        peer.or(plan.member.as_ref()).map(String::as_str)
+        let peer = self.fleet.file.present(role).map(|host| &host.name).filter(is_trusted).find(is_fit);
+        peer.or(plan.member.as_ref().filter(is_trusted)).map(String::as_str)
     }
 
     /// Stops the run unless the nodes that may be broken work, before an action takes another node out of service or changes it.
@@ -247,6 +251,7 @@ impl<'a> Run<'a> {
             if is_slow { RECOVERY_TIMEOUT } else { timeout_of_node(changed.map(|it| it.elapsed())) };
         let check = NodeCheck {
             accepts_policies: step.is_some_and(|step| step.entry.is_some()),
+            needs_room: recovery == Some(Recovery::RollBack) && before.has_started_pod(),
             probes_pulls: step.is_some_and(concerns_pulls),
             ..NodeCheck::new(member, node, timeout)
         };

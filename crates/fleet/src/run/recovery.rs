@@ -66,10 +66,15 @@ impl Run<'_> {
         }
     }
 
-    /// The steps whose changes must go, in order. Returns `None` if the former values of one of them are not known.
+    /// The steps whose changes must go, in order. Returns `None` if the former values of one of them are not known, or may be the harmful ones.
     fn steps_to_roll_back(&self, failed: &Step) -> Option<Vec<Step>> {
         let is_of_control_plane =
             |step: &Step| self.host(step).is_some_and(|host| host.role == Role::ControlPlane);
+        if lock(&self.gate).first_suspects.contains(&failed.host)
+            && matches!(failed.action.gate(), Gate::Node(_))
+        {
+            return None;
+        }
         let done = self.outcome().done.clone();
         let mut steps = Vec::new();
         // A node reads its settings from the cluster. An earlier run may have stored them, and this one knows no former ones.

@@ -99,6 +99,16 @@ impl FunctionReport {
         outcome.sentence(&Function::PodStart).filter(|_| before.outcome(&Function::PodStart) != Some(outcome))
     }
 
+    /// Counts it as a failure if the node lacks the room or the image for the Pod, as a setting can cause.
+    pub fn with_rejected_pod_as_failure(mut self) -> Self {
+        if let Some(FunctionOutcome::NotTried(reason)) = self.outcome(&Function::PodStart)
+            && reason.starts_with(super::trial_pod::REJECTED)
+        {
+            self.0.insert(Function::PodStart, FunctionOutcome::Fails(reason.clone()));
+        }
+        self
+    }
+
     /// Adds the outcomes of `other` for the functions that this report lacks.
     pub fn or(self, other: &Self) -> Self {
         other.0.clone().into_iter().chain(self.0).collect()

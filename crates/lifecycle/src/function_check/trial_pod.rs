@@ -33,6 +33,8 @@ const JOB_AFTERLIFE_SECONDS: u32 = 5;
 /// The timeout for the Job's controller to release the deleted Pod.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(5);
 const LOG_TIMEOUT: Duration = Duration::from_secs(4);
+/// Begins the reason for a Pod that the cluster has admitted, and for which the node lacks the room or the image.
+pub(super) const REJECTED: &str = "the node cannot run it";
 /// The waiting reasons of a container whose image the node lacks.
 const IMAGE_REASONS: [&str; 3] = ["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"];
 
@@ -116,7 +118,7 @@ impl TrialPod {
         let lacks_image =
             IMAGE_REASONS.iter().any(|reason| container["state"]["waiting"]["reason"] == *reason);
         Ok(Err(if is_node_full || lacks_image {
-            NotTried(trouble(&pod))
+            NotTried(format!("{REJECTED}: {}", trouble(&pod)))
         } else if pod["spec"]["nodeName"].is_null() {
             Fails("the scheduler has not placed it".into())
         } else if status["startTime"].is_null() && status["phase"] != "Failed" {

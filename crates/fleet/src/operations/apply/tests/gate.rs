@@ -1,7 +1,7 @@
 //! Changes that make a node worse.
 
 use super::cluster::{Cluster, HARMFUL_MAX_PODS};
-use super::user::{Script, World};
+use super::user::{Mishap, Script, World};
 use super::{MORE_PODS, VERSION};
 
 /// A running cluster of cp1, cp2 and w1. The machine w2 is not in its file.
@@ -50,4 +50,19 @@ fn nothing_changes_if_a_node_cannot_be_checked() {
     let before = world.clone();
     assert_eq!(world.apply(&Script::default()).code(), Some("cluster.unreachable"));
     assert_eq!(world, before);
+}
+
+#[test]
+fn the_former_file_repairs_a_node_that_a_killed_run_has_left_with_a_harmful_setting() {
+    let mut world = World::running(VERSION);
+    let good = world.clone();
+    world.file.push_str(&MORE_PODS.replace("200", &HARMFUL_MAX_PODS.to_string()));
+    let calls = world.clone().apply(&Script::default()).calls;
+    let step = calls["w1"].iter().position(|call| call == "upgrade node").unwrap();
+    world
+        .apply(&Script { failing: Some(("w1".into(), step, Mishap::BrokenConnection)), ..Script::default() });
+    assert_eq!(Vec::from_iter(world.cluster.unchecked.keys()), ["w1"]);
+    world.file = good.file;
+    assert_eq!(world.apply(&Script::default()).code(), None);
+    assert_eq!(world.cluster, good.cluster);
 }
