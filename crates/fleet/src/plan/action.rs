@@ -75,7 +75,7 @@ impl Restart {
             CoreDns => "coredns",
             PodNetwork => "pod-network",
             Addons => "add-ons",
-            Host => "host",
+            WholeHost => "host",
         }
     }
 }

@@ -115,7 +115,7 @@ impl Topology {
     }
 
     fn api_outage(&self, node: NodeParts, restarts: &[Restart]) -> Option<ApiOutage> {
-        let stops = |part| restarts.contains(&part) || restarts.contains(&Host);
+        let stops = |part| restarts.contains(&part) || restarts.contains(&WholeHost);
         let stops_etcd = node.etcd.is_some() && stops(Etcd);
         // An API server uses only the etcd member of its own node.
         if !node.is_control_plane || !(stops_etcd || stops(ApiServer)) {
