@@ -34,34 +34,42 @@ impl Run<'_> {
 
     /// Rolls back a step, and shows that `node` works again. Returns the step's error, with advice that says how that has ended.
     fn roll_back(&self, step: &Step, node: &str, error: FleetError) -> FleetError {
-        let advice = |recovery: fn(&'static str) -> Recovery| match step.action.gate() {
+        let way_out = match step.action.gate() {
             Gate::Cluster(_) => Recovery::Advise(FORMER_VALUES),
-            _ => recovery(FORMER_VALUES),
+            _ => Recovery::Cordon(FORMER_VALUES),
         };
         let Some(steps) = self.steps_to_roll_back(step) else {
-            return self.leave_worse(node, advice(Recovery::Cordon), error);
+            return self.leave_worse(node, way_out, error);
         };
-        let rolled_back = steps.iter().try_for_each(|step| self.roll_back_step(step));
-        match (rolled_back.and_then(|()| self.check_alone(node, Some(step))), error) {
+        // What has kept a step from changing anything may stop its rollback too. So only the check decides on the node.
+        let failures = Vec::from_iter(steps.iter().filter_map(|step| self.roll_back_step(step).err()));
+        match (self.check_alone(node, Some(step)), error) {
             (Ok(()), FleetError::NotWorking { faults, .. }) => {
+                let extent = if failures.is_empty() {
+                    "rolled back"
+                } else {
+                    "rolled back only in part, so apply the former file"
+                };
                 let help = format!(
-                    "the change was rolled back, and {node} works again. Correct the file; if the change needs something else, such as an \
+                    "the change was {extent}, and {node} works again. Correct the file; if the change needs something else, such as an \
                      add-on or a file on the hosts, apply that first"
                 );
                 FleetError::NotWorking { faults, help }
             }
             (Ok(()), error) => error,
-            (Err(failure), error) => {
-                let mut faults = faults_in(&step.host, &error);
-                faults.extend(faults_in(node, &failure).into_iter().map(|fault| Fault {
+            (Err(verdict), error) if verdict.says_nothing_of_nodes() => {
+                self.leave_worse(node, way_out, error)
+            }
+            (Err(verdict), error) => {
+                let after = |fault: Fault| Fault {
                     message: format!("after the rollback, {}", fault.message),
                     ..fault
-                }));
-                self.leave_worse(
-                    node,
-                    advice(Recovery::Cordon),
-                    FleetError::NotWorking { faults, help: String::new() },
-                )
+                };
+                let faults = faults_in(&step.host, &error)
+                    .into_iter()
+                    .chain(faults_in(node, &verdict).into_iter().map(after))
+                    .collect();
+                self.leave_worse(node, way_out, FleetError::NotWorking { faults, help: String::new() })
             }
         }
     }
@@ -104,10 +112,9 @@ impl Run<'_> {
             site.connection.confirm_with(Some(member))?;
             self.fleet.roll_back(&former, site, member, self.order.plan)
         });
-        (self.order.on_event)(
-            &step.host,
-            HostEvent::Batch(if rolled_back.is_ok() { "done" } else { "failed" }),
-        );
+        let outcome =
+            rolled_back.as_ref().map_or_else(|error| format!("failed: {error}"), |()| "done".into());
+        (self.order.on_event)(&step.host, HostEvent::Batch(&outcome));
         if rolled_back.is_ok() {
             self.outcome().done.retain(|done| done != step);
         }
