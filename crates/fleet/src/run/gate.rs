@@ -33,6 +33,8 @@ pub(super) struct GateState {
     pub(super) suspects: BTreeSet<String>,
     /// The suspects at the beginning of the run. None of them stands for other nodes, or has former settings to return to.
     pub(super) first_suspects: BTreeSet<String>,
+    /// The nodes whose change has begun in this run, and that have not passed since.
+    pub(super) marked: BTreeSet<String>,
     /// The suspects that were cordoned when their check began.
     pub(super) uncordoned: BTreeSet<String>,
     /// The nodes that have yet to pass after a step with [`Gate::Later`], each with that step.
@@ -163,6 +165,7 @@ impl<'a> Run<'a> {
                 lock(&self.gate).verdicts.entry(subject.into()).and_modify(|it| *it = it.clone().or(&pulls));
             }
             self.mark_unchecked(member, subject)?;
+            lock(&self.gate).marked.insert(subject.into());
         }
         let worked = work();
         let restarts = step.action.restarts();
@@ -266,6 +269,7 @@ impl<'a> Run<'a> {
         member.query(&MarkUnchecked { node: name.into(), before: None })?;
         let mut state = lock(&self.gate);
         state.suspects.remove(name);
+        state.marked.remove(name);
         state.verdicts.insert(name.into(), verdict);
         Ok(())
     }

@@ -4,6 +4,7 @@ use host::diagnostic::Fault;
 use host::{Diagnostic, Explain};
 use lifecycle::function_check::UNCHECKED_ANNOTATION;
 use lifecycle::node::requests::CordonNode;
+use serde_json::json;
 
 use super::function_check::{DIAGNOSIS, faults_of};
 use super::{HostEvent, Run, lock};
@@ -26,9 +27,26 @@ impl Run<'_> {
                 Some((Recovery::RollBack, node)) => {
                     interrupt::postponed(|| self.roll_back(&step, node, error))
                 }
-                Some((recovery, node)) => self.leave_worse(node, recovery, error),
+                Some((recovery, node)) if matches!(error, FleetError::NotWorking { .. }) => {
+                    self.leave_worse(node, recovery, error)
+                }
+                Some((recovery, node)) => {
+                    self.check_after_failure(&step, node, recovery);
+                    error
+                }
             };
             self.outcome().failed.push((step.host, error));
+        }
+    }
+
+    /// A step that has failed may have changed nothing, or may have broken its node halfway. Its own error stays that of the run.
+    fn check_after_failure(&self, step: &Step, node: &str, recovery: Recovery) {
+        let is_marked = lock(&self.gate).marked.contains(node);
+        if is_marked && let Err(error) = self.check_alone(node, Some(step)) {
+            let error = self.leave_worse(node, recovery, error);
+            let message =
+                format!("{}; {}", Diagnostic::of(&error).one_line(), error.help().unwrap_or_default());
+            (self.order.on_event)(node, HostEvent::Event(&json!({ "event": "warning", "message": message })));
         }
     }
 
