@@ -176,11 +176,9 @@ impl<'a> Run<'a> {
         }
         worked?;
         match gate {
-            Gate::Node(recovery) => {
+            Gate::Node(_) => {
                 site.begin(CHECKING);
-                // A later run could not roll back, because only this one knows the former settings.
-                let check = || self.require_pass(subject, Some(step));
-                if recovery == Recovery::RollBack { interrupt::postponed(check) } else { check() }
+                self.require_pass(subject, Some(step))
             }
             Gate::Later(_) => {
                 lock(&self.gate).awaited.insert(step.host.clone(), step.clone());
@@ -197,11 +195,7 @@ impl<'a> Run<'a> {
             && !self.is_cut_short()
         {
             let check = || self.check_alone(node, Some(step)).unwrap_or_else(|error| self.fail(step, error));
-            if step.action.gate() == Gate::Cluster(Recovery::RollBack) {
-                interrupt::postponed(check)
-            } else {
-                check()
-            }
+            if self.can_roll_back(step) { interrupt::postponed(check) } else { check() }
         }
     }
 
@@ -223,10 +217,9 @@ impl<'a> Run<'a> {
         let mut suspects = Vec::from_iter(lock(&self.gate).suspects.clone());
         suspects.retain(|name| next.iter().all(|step| step.host != *name) && !self.is_cut_short());
         in_parallel(&suspects, PARALLEL_STEPS, |name| {
-            let Err(error) = self.check_alone(name, None) else { return };
-            let was_cordoned = lock(&self.gate).uncordoned.contains(name);
-            let recovery = if was_cordoned { Recovery::Cordon } else { Recovery::Advise };
-            self.stop(name, self.leave_worse(name, recovery(ADVICE_FOR_SUSPECTS), error));
+            if let Err(error) = self.check_alone(name, None) {
+                self.stop(name, self.leave_worse(name, Recovery::Advise(ADVICE_FOR_SUSPECTS), error));
+            }
         });
     }
 

@@ -170,7 +170,9 @@ impl<'a> Run<'a> {
         if self.is_cut_short() || self.count_failures(|host, _| host == step.host) > 0 {
             return Ok(());
         }
-        interrupt::check()?;
+        if !self.tries_stored_settings(step) {
+            interrupt::check()?;
+        }
         self.on_site(step, |site| {
             self.confirm(site.connection)?;
             (self.order.on_event)(&step.host, HostEvent::Begun(step.action));
@@ -180,7 +182,9 @@ impl<'a> Run<'a> {
                 self.confirm(site.connection)?;
             }
             let work = if step.action.drains_for_a_while() { Self::upgrade } else { Self::perform };
-            self.through_gate(step, site, || work(self, step, site))?;
+            let gated = || self.through_gate(step, site, || work(self, step, site));
+            // A later run could not roll back, because only this one knows the former settings.
+            if self.can_roll_back(step) { interrupt::postponed(gated) } else { gated() }?;
             (self.order.on_event)(&step.host, HostEvent::Done(step.action));
             self.outcome().done.push(step.clone());
             Ok(())
@@ -233,6 +237,16 @@ impl<'a> Run<'a> {
         connection.confirm_with(self.member())
     }
 
+    fn can_roll_back(&self, step: &Step) -> bool {
+        self.gate_of(step).and_then(Gate::recovery) == Some(Recovery::RollBack)
+    }
+
+    /// Whether this step gives the settings that the run has stored to their first node. Until then, nobody knows whether they work.
+    fn tries_stored_settings(&self, step: &Step) -> bool {
+        let is_last = |action| self.outcome().done.last().is_some_and(|done| done.action == action);
+        step.action == Action::ConfigureNode && is_last(Action::ConfigureCluster)
+    }
+
     fn is_cut_short(&self) -> bool {
         self.outcome().is_cut_short
     }
@@ -250,10 +264,7 @@ impl<'a> Run<'a> {
         let concerns_all = match error {
             FleetError::NotWorking { .. } => !step.action.creates_node(),
             FleetError::WaitTimedOut { .. } | FleetError::Busy { .. } | FleetError::Interrupted => true,
-            _ => {
-                step.action.is_trial()
-                    || self.gate_of(step).and_then(Gate::recovery) == Some(Recovery::RollBack)
-            }
+            _ => step.action.is_trial() || self.can_roll_back(step),
         };
         lock(&self.failures).push((step.clone(), error));
         let failures = self.count_failures(|_, error| !matches!(error, FleetError::Undrained { .. }));

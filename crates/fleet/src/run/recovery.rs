@@ -139,10 +139,16 @@ impl Run<'_> {
         rolled_back
     }
 
-    /// Completes the error of a node that stays worse than it was, and cordons the node if `recovery` says so.
+    /// Completes the error of a node that stays worse than it was, and cordons the node if `recovery` says so, or if it was cordoned before its check.
     pub(super) fn leave_worse(&self, node: &str, recovery: Recovery, error: FleetError) -> FleetError {
         let FleetError::NotWorking { faults, .. } = error else { return error };
         let cordon = || self.member().map(|member| member.query(&CordonNode { node: node.into() }));
+        let recovery = match recovery {
+            Recovery::Advise(way_back) if lock(&self.gate).uncordoned.contains(node) => {
+                Recovery::Cordon(way_back)
+            }
+            other => other,
+        };
         let (state, way_back) = match recovery {
             Recovery::Cordon(way_back) => match cordon() {
                 Some(Ok(())) => (format!("{node} is cordoned, and the run has stopped"), way_back),
