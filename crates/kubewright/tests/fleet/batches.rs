@@ -94,8 +94,8 @@ fn hosts_of_a_file_join_in_batches() {
         stage.refuses("a", &format!("cluster apply --yes c.yaml {flags}"), "a --batch-size of at least 1");
     }
     let said = stage.succeeds("a", &format!("cluster apply --yes c.yaml {IN_PAIRS}"));
-    assert_eq!(said.matches("waiting until the nodes of this batch are Ready").count(), 2, "{said}");
-    assert!(said.contains("w3   the next batch starts in 0s"), "{said}");
+    let (first, second) = said.split_once("w3   the next batch starts in 0s").unwrap();
+    assert_eq!([first, second].map(|part| part.matches("DNS work: passed").count()), [3, 1], "{said}");
     let told = stage.told();
     assert!(
         ["w1", "w2"].iter().all(|host| place(&told, &format!("{host}: join")) < place(&told, "w3: join"))
