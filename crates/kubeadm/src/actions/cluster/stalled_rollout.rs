@@ -81,12 +81,18 @@ async fn daemon_pods(
         controller(&pod).filter(|owner| owner["uid"] == metadata["uid"])?;
         Some(DaemonPod {
             name: pod["metadata"]["name"].as_str()?.to_owned(),
-            is_on_lost_node: lost_nodes.contains(&pod["spec"]["nodeName"]),
+            is_on_lost_node: lost_nodes.contains(node_of(&pod)),
             is_working: is_ready(&pod) && pod["metadata"]["deletionTimestamp"].is_null(),
             is_outdated: generation.is_string() && pod["metadata"]["labels"][POD_GENERATION] != *generation,
         })
     };
     client.summarize(&pods_path(daemon_set)?, None, summary).await
+}
+
+/// The name of the node that a Pod of a DaemonSet is for, even if the scheduler could not place it there.
+fn node_of(pod: &Value) -> &Value {
+    let terms = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"];
+    pod["spec"].get("nodeName").unwrap_or(&terms[0]["matchFields"][0]["values"][0])
 }
 
 fn pods_path(daemon_set: &Value) -> Result<ObjectPath, ApiError> {
