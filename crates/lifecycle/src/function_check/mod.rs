@@ -109,6 +109,8 @@ impl<'a> FunctionCheck<'a> {
             // A Pod that is being rolled out may have to pull its image.
             (Kept, Unknown(_), Some(Works)) => return self.timeout.max(RECOVERY_TIMEOUT),
             (_, _, Some(Works)) => self.timeout,
+            // A Pod never starts at the first attempt, and the change may have repaired the node.
+            (_, Fails(_), Some(Fails(_))) if *function == Function::PodStart => STEADY_TIMEOUT,
             (Kept, Fails(_), _) if is_past_unknown => STEADY_TIMEOUT,
             (Kept, ..) | (Required, _, Some(Fails(_) | MayBeDenied(_))) => Duration::ZERO,
             (Required, Unknown(_), _) if self.before.is_none() => Duration::ZERO,
