@@ -90,7 +90,7 @@ async fn daemon_pods(
 }
 
 /// The name of the node that a Pod of a DaemonSet is for, even if the scheduler could not place it there.
-fn node_of(pod: &Value) -> &Value {
+pub fn node_of(pod: &Value) -> &Value {
     let terms = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"];
     pod["spec"].get("nodeName").unwrap_or(&terms[0]["matchFields"][0]["values"][0])
 }

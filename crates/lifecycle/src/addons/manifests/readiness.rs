@@ -1,7 +1,7 @@
 //! Decides whether applied objects are ready. This is the only rule for waiting, for manifests and for the objects of charts.
 
 use cluster::kube::{ApiError, ObjectPath};
-use kubeadm::actions::cluster::stalled_rollout::continue_rollout;
+use kubeadm::actions::cluster::stalled_rollout::{continue_rollout, node_of};
 use kubeadm::config::object_file::kind;
 use kubeadm::network::{Kubelet, trouble};
 use kubeadm::observed::node_object::{condition, is_ready};
@@ -97,7 +97,7 @@ impl Cluster {
         let nodes = self.client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, lost).await?;
         let is_lost = |pod: Value| {
             (pod["metadata"]["ownerReferences"][0]["uid"] == daemon_set["metadata"]["uid"]
-                && nodes.contains(&pod["spec"]["nodeName"]))
+                && nodes.contains(node_of(&pod)))
             .then_some(())
         };
         if nodes.is_empty() {
