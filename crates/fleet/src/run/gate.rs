@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use host::parallel::in_parallel;
-use lifecycle::function_check::requests::{ListUncheckedNodes, MarkUnchecked, ProbeImagePulls};
-use lifecycle::function_check::{Function, FunctionOutcome, FunctionReport, RECOVERY_TIMEOUT};
+use lifecycle::function_check::requests::{ListUncheckedNodes, MarkUnchecked, ObserveRoom, ProbeImagePulls};
+use lifecycle::function_check::{Function, FunctionOutcome, FunctionReport, NodeRoom, RECOVERY_TIMEOUT};
 use lifecycle::node::requests::{ObserveNodeService, UncordonNode};
 
 use super::function_check::{CHECKING, NodeCheck, faults_of};
@@ -41,6 +41,8 @@ pub(super) struct GateState {
     pub(super) awaited: BTreeMap<String, Step>,
     /// What the steps have replaced, by action and host; `None` once it is restored.
     pub(super) replaced: BTreeMap<(Action, String), Option<FormerSettings>>,
+    /// The room on each node right before a change of its settings, until the check after that change.
+    rooms: BTreeMap<String, NodeRoom>,
     /// Whether the run has waited for the cloud controller manager.
     pub(super) is_initialized: bool,
     /// When a step has last restarted a control plane.
@@ -164,6 +166,12 @@ impl<'a> Run<'a> {
                 let pulls = site.connection.query(&ProbeImagePulls)?;
                 lock(&self.gate).verdicts.entry(subject.into()).and_modify(|it| *it = it.clone().or(&pulls));
             }
+            let runs_pods =
+                lock(&self.gate).verdicts.get(subject).is_some_and(FunctionReport::has_started_pod);
+            if runs_pods && matches!(gate, Gate::Node(Recovery::RollBack)) {
+                let room = member.query(&ObserveRoom { node: subject.into() })?;
+                lock(&self.gate).rooms.insert(subject.into(), room);
+            }
             self.mark_unchecked(member, subject)?;
             lock(&self.gate).marked.insert(subject.into());
         }
@@ -251,8 +259,12 @@ impl<'a> Run<'a> {
             probes_pulls: step.is_some_and(concerns_pulls),
             ..NodeCheck::new(member, node, timeout)
         };
-        let (verdict, findings) =
+        let room = lock(&self.gate).rooms.remove(name);
+        let (verdict, mut findings) =
             check.compare(&before, &|event| (self.order.on_event)(name, HostEvent::Event(event)))?;
+        if let Some(former) = room.filter(|_| findings.errors.is_empty()) {
+            findings.errors = member.query(&ObserveRoom { node: name.into() })?.shortages(&former);
+        }
         if !findings.errors.is_empty() {
             return Err(FleetError::NotWorking {
                 faults: faults_of(name, findings.errors),

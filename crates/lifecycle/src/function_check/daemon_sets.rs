@@ -41,8 +41,6 @@ pub(super) struct DaemonSets {
     by_name: BTreeMap<String, Value>,
     /// By node and DaemonSet.
     pods: BTreeMap<(String, String), DaemonPod>,
-    /// How many of all the Pods that were read have not ended.
-    pub active_pods: u64,
 }
 
 struct DaemonPod {
@@ -59,7 +57,7 @@ impl DaemonSets {
                 Err(e) if e.is_forbidden() => return Ok(Self::default()),
                 listed => listed?.into_iter().collect(),
             };
-        let (mut found, now) = (Self { by_name, ..Self::default() }, Timestamp::now());
+        let (mut found, now) = (Self { by_name, pods: BTreeMap::new() }, Timestamp::now());
         let selector = match node {
             Some(node) => format!("fieldSelector=spec.nodeName={node}"),
             None => format!("labelSelector={REVISION_LABEL}"),
@@ -73,8 +71,6 @@ impl DaemonSets {
 
     /// Of two Pods during a rollout, the one that stays and is ready counts.
     fn add(&mut self, pod: &Value, now: Timestamp) {
-        self.active_pods +=
-            u64::from(!matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed")));
         let Some(owner) = controller(pod).filter(|owner| owner["kind"] == "DaemonSet") else { return };
         let name = qualified(pod, owner);
         let (Some(set), Some(node)) = (self.by_name.get(&name), pod["spec"]["nodeName"].as_str()) else {

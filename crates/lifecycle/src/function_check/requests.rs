@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FunctionReport, FunctionTargets, TrialPod, image_pulls, probes, unasked, unchecked_nodes};
+use super::{
+    FunctionReport, FunctionTargets, NodeRoom, TrialPod, image_pulls, probes, unasked, unchecked_nodes,
+};
 use crate::node::administrator;
 use crate::protocol::{Agent, Refusal, Request, SHORT_TIMEOUT};
 
@@ -44,6 +46,24 @@ impl Request for ObserveFunctionTargets {
         let client = administrator(agent.context, None).await?;
         let targets = FunctionTargets::observe(&client, &self.node, Some(&self.pod)).await;
         targets.map_err(|e| Refusal { reason: unasked(&e), help: None })
+    }
+}
+
+/// Asks a control-plane node what a node offers to Pods, and what they request.
+#[derive(Serialize, Deserialize)]
+pub struct ObserveRoom {
+    /// The node that is checked.
+    pub node: String,
+}
+
+impl Request for ObserveRoom {
+    type Answer = NodeRoom;
+    const NAME: &str = "function/room";
+    const DOING: &str = CHECKING;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let room = NodeRoom::observe(&administrator(agent.context, None).await?, &self.node).await;
+        room.map_err(|e| Refusal { reason: unasked(&e), help: None })
     }
 }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::daemon_sets::{DaemonSets, NodeDaemon};
-use super::trial_pod::{PodPlacement, REJECTED, RunningPod, TrialPod};
+use super::trial_pod::{PodPlacement, RunningPod, TrialPod};
 use super::{FunctionOutcome, UNCHECKED_ANNOTATION};
 
 /// What a node needs to know of its cluster for one attempt.
@@ -62,9 +62,7 @@ impl FunctionTargets {
             targets.webhooks = pod.check_webhooks(client, node).await?;
             targets.pod = Some(match targets.unready() {
                 Some(outcome) => Err(outcome),
-                None => pod.ensure(client, placement).await?.and_then(|running| {
-                    require_room(&object, shared.daemon_sets.active_pods).map(|()| running)
-                }),
+                None => pod.ensure(client, placement).await?,
             });
         }
         Ok(targets)
@@ -131,16 +129,6 @@ impl SharedTargets {
             daemons,
             is_unchecked: node["metadata"]["annotations"][UNCHECKED_ANNOTATION].is_string(),
         }
-    }
-}
-
-/// A kubelet that has just restarted admits Pods by its former limit for a moment, so a running Pod does not show that there is room.
-fn require_room(node: &Value, pods: u64) -> Result<(), FunctionOutcome> {
-    match node["status"]["allocatable"]["pods"].as_str().and_then(|limit| limit.parse::<u64>().ok()) {
-        Some(limit) if pods > limit => Err(FunctionOutcome::NotTried(format!(
-            "{REJECTED}: it has {pods} Pods, and its maxPods is {limit}"
-        ))),
-        _ => Ok(()),
     }
 }
 

@@ -48,7 +48,7 @@ serve! {
         EndRestore, CheckRestoreDuty, VerifyUploadedBackup, RemoveUploadedBackup,
     ],
     lifecycle::function_check::requests => [ChooseTrialPod, ObserveFunctionTargets, ProbeFunction, DeleteTrialPod, ListUncheckedNodes, MarkUnchecked,
-        ObserveAllTargets, ProbeImagePulls],
+        ObserveAllTargets, ObserveRoom, ProbeImagePulls],
     lifecycle::maintenance::requests => [
         FindNewestPackage, PlanPatch, BeginPatch, ObservePatchStage, ForgetPatch,
     ],

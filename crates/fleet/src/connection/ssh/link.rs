@@ -9,7 +9,8 @@ use lifecycle::agent::requests::{
     ConfirmClusterLock, LockCluster, LockHost, ObserveFacts, ObserveSituation, RelockHost, UnlockCluster,
 };
 use lifecycle::function_check::requests::{
-    ChooseTrialPod, DeleteTrialPod, MarkUnchecked, ObserveFunctionTargets, ProbeFunction, ProbeImagePulls,
+    ChooseTrialPod, DeleteTrialPod, MarkUnchecked, ObserveFunctionTargets, ObserveRoom, ProbeFunction,
+    ProbeImagePulls,
 };
 use lifecycle::maintenance::requests::ObservePatchStage;
 use lifecycle::node::requests::{AbandonDrain, DrainNode, UncordonNode};
@@ -45,6 +46,7 @@ const REPEATABLE: &[&str] = &[
     ObserveFacts::NAME,
     ObserveFunctionTargets::NAME,
     ObservePatchStage::NAME,
+    ObserveRoom::NAME,
     ObserveSituation::NAME,
     ProbeFunction::NAME,
     ProbeImagePulls::NAME,

@@ -199,6 +199,7 @@ impl Cluster {
             }
             "function/choosePod" => json!({ "name": "check", "image": { "Ok": "pause" } }),
             "function/targets" => json!({ "podRanges": [], "policy": "None" }),
+            "function/room" => json!({ "allocatable": {}, "requested": {} }),
             "function/allTargets" => json!({}),
             "function/listUnchecked" => json!(self.unchecked),
             "function/probe" => json!({ "Dns": "Works" }),
