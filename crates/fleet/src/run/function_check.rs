@@ -56,15 +56,15 @@ pub(super) struct NodeCheck<'a> {
     pub(super) timeout: Duration,
     /// Whether the change may have added network policies, so that a denied probe is what the user has asked for.
     pub(super) accepts_policies: bool,
-    /// Whether the node fails if it has no room or no image for the Pod. After a drain, other Pods may have taken the room.
-    pub(super) needs_room: bool,
+    /// Whether the node fails if the Pod is not admitted, or lacks its image.
+    pub(super) needs_pod: bool,
     /// Whether the node also asks the registries of its images.
     pub(super) probes_pulls: bool,
 }
 
 impl<'a> NodeCheck<'a> {
     pub(super) fn new(member: &'a Connection, node: &'a Connection, timeout: Duration) -> Self {
-        Self { member, node, timeout, accepts_policies: false, needs_room: false, probes_pulls: false }
+        Self { member, node, timeout, accepts_policies: false, needs_pod: false, probes_pulls: false }
     }
 
     /// Waits until the node is no worse than `before`, and reports the warnings.
@@ -124,7 +124,7 @@ impl<'a> NodeCheck<'a> {
         let request =
             ObserveFunctionTargets { node: self.node.name.clone(), pod: chosen.insert(pod).clone() };
         let mut report = self.node.query(&ProbeFunction(self.member.query(&request)?))?;
-        if self.needs_room {
+        if self.needs_pod {
             report = report.with_rejected_pod_as_failure();
         }
         if self.probes_pulls {

@@ -31,7 +31,7 @@ pub(super) struct GateState {
     pub(super) verdicts: BTreeMap<String, FunctionReport>,
     /// The nodes that an earlier run has changed, and that have not passed since.
     pub(super) suspects: BTreeSet<String>,
-    /// The suspects at the beginning of the run. None of them stands for other nodes, or has former settings to return to.
+    /// The suspects that were worse at the beginning of the run. None of them stands for other nodes, or has former settings to return to.
     pub(super) first_suspects: BTreeSet<String>,
     /// The nodes whose change has begun in this run, and that have not passed since.
     pub(super) marked: BTreeSet<String>,
@@ -94,6 +94,9 @@ impl<'a> Run<'a> {
         }
         for (node, worked) in &suspects {
             let now = verdicts.remove(node).unwrap_or_default();
+            if now.has_started_pod() && now.findings(worked).errors.is_empty() {
+                lock(&self.gate).first_suspects.remove(node);
+            }
             verdicts.insert(node.clone(), worked.clone().or(&now));
         }
         let mut state = lock(&self.gate);
@@ -166,9 +169,9 @@ impl<'a> Run<'a> {
                 let pulls = site.connection.query(&ProbeImagePulls)?;
                 lock(&self.gate).verdicts.entry(subject.into()).and_modify(|it| *it = it.clone().or(&pulls));
             }
-            let runs_pods =
-                lock(&self.gate).verdicts.get(subject).is_some_and(FunctionReport::has_started_pod);
-            if runs_pods && matches!(gate, Gate::Node(Recovery::RollBack)) {
+            let has_worked = |verdict: &FunctionReport| verdict.working() != FunctionReport::default();
+            let has_worked = lock(&self.gate).verdicts.get(subject).is_some_and(has_worked);
+            if has_worked && matches!(gate, Gate::Node(Recovery::RollBack)) {
                 let room = member.query(&ObserveRoom { node: subject.into() })?;
                 lock(&self.gate).rooms.insert(subject.into(), room);
             }
@@ -255,7 +258,7 @@ impl<'a> Run<'a> {
             if is_slow { RECOVERY_TIMEOUT } else { timeout_of_node(changed.map(|it| it.elapsed())) };
         let check = NodeCheck {
             accepts_policies: step.is_some_and(|step| step.entry.is_some()),
-            needs_room: recovery == Some(Recovery::RollBack) && before.has_started_pod(),
+            needs_pod: recovery == Some(Recovery::RollBack) && before.has_started_pod(),
             probes_pulls: step.is_some_and(concerns_pulls),
             ..NodeCheck::new(member, node, timeout)
         };

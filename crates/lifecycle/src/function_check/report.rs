@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::function::FunctionWeight;
+use super::trial_pod::{LACKS_IMAGE, NOT_ADMITTED};
 use super::{Function, FunctionDepth};
 
 /// The result of trying one function. Each text is the evidence or the reason.
@@ -99,10 +100,10 @@ impl FunctionReport {
         outcome.sentence(&Function::PodStart).filter(|_| before.outcome(&Function::PodStart) != Some(outcome))
     }
 
-    /// Counts it as a failure if the node lacks the room or the image for the Pod, as a setting can cause.
+    /// Counts it as a failure if the Pod is not admitted or lacks its image, as a setting can cause. A node may be full for other reasons.
     pub fn with_rejected_pod_as_failure(mut self) -> Self {
         if let Some(FunctionOutcome::NotTried(reason)) = self.outcome(&Function::PodStart)
-            && reason.starts_with(super::trial_pod::REJECTED)
+            && [LACKS_IMAGE, NOT_ADMITTED].iter().any(|start| reason.starts_with(start))
         {
             self.0.insert(Function::PodStart, FunctionOutcome::Fails(reason.clone()));
         }

@@ -48,13 +48,13 @@ impl NodeRoom {
         }
     }
 
-    /// A sentence for each resource that has shrunk below what the Pods requested before.
+    /// A sentence for each resource that has shrunk to what the Pods requested before, or further.
     pub fn shortages(&self, before: &Self) -> Vec<String> {
         let shortage = |&(name, unit, size): &(&str, &str, u64)| {
             let (now, requested) = (*self.allocatable.get(name)?, *before.requested.get(name)?);
-            (now < *before.allocatable.get(name)? && now < requested).then(|| {
+            (now < *before.allocatable.get(name)? && now <= requested).then(|| {
                 format!(
-                    "its Pods no longer fit (OutOf{name}): they need {}{unit}, and {}{unit} are allocatable",
+                    "it has too little room (OutOf{name}): its Pods need {}{unit}, and {}{unit} are allocatable",
                     requested.div_ceil(size),
                     now / size
                 )
@@ -91,12 +91,12 @@ mod tests {
         for phase in ["Running", "Pending", "Succeeded"] {
             before.add(&json!({ "spec": { "containers": [container] }, "status": { "phase": phase } }));
         }
-        assert_eq!(room("400m", 2).shortages(&before), [""; 0]);
+        assert_eq!(room("401m", 3).shortages(&before), [""; 0]);
         assert_eq!(
             room("50m", 1).shortages(&before),
             [
-                "its Pods no longer fit (OutOfcpu): they need 400m, and 50m are allocatable",
-                "its Pods no longer fit (OutOfpods): they need 2, and 1 are allocatable"
+                "it has too little room (OutOfcpu): its Pods need 400m, and 50m are allocatable",
+                "it has too little room (OutOfpods): its Pods need 2, and 1 are allocatable"
             ]
         );
         let overfull = NodeRoom { allocatable: room("50m", 1).allocatable, ..before };

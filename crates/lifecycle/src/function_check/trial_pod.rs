@@ -33,8 +33,10 @@ const JOB_AFTERLIFE_SECONDS: u32 = 5;
 /// The timeout for the Job's controller to release the deleted Pod.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(5);
 const LOG_TIMEOUT: Duration = Duration::from_secs(4);
-/// Begins the reason for a Pod that the cluster has admitted, and for which the node lacks the room or the image.
-pub(super) const REJECTED: &str = "the node cannot run it";
+/// Begins the reason for a Pod whose image the node cannot get.
+pub(super) const LACKS_IMAGE: &str = "the node lacks its image";
+/// Begins the reason for a Pod that admission has refused.
+pub(super) const NOT_ADMITTED: &str = "the cluster does not admit it";
 /// The waiting reasons of a container whose image the node lacks.
 const IMAGE_REASONS: [&str; 3] = ["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"];
 
@@ -117,8 +119,10 @@ impl TrialPod {
             || conditions.any(|it| it["reason"] == "Unschedulable");
         let lacks_image =
             IMAGE_REASONS.iter().any(|reason| container["state"]["waiting"]["reason"] == *reason);
-        Ok(Err(if is_node_full || lacks_image {
-            NotTried(format!("{REJECTED}: {}", trouble(&pod)))
+        Ok(Err(if is_node_full {
+            NotTried(format!("the node has no room for it: {}", trouble(&pod)))
+        } else if lacks_image {
+            NotTried(format!("{LACKS_IMAGE}: {}", trouble(&pod)))
         } else if pod["spec"]["nodeName"].is_null() {
             Fails("the scheduler has not placed it".into())
         } else if status["startTime"].is_null() && status["phase"] != "Failed" {
@@ -255,7 +259,7 @@ async fn refusal(client: &Client, pod: &Value) -> Result<Option<FunctionOutcome>
 }
 
 fn not_admitted(message: &str) -> FunctionOutcome {
-    NotTried(format!("the cluster does not admit it: {message}"))
+    NotTried(format!("{NOT_ADMITTED}: {message}"))
 }
 
 /// Admission may forbid the objects, which is no fault. An API server that cannot reach a webhook reports an error of its own.
