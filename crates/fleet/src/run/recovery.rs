@@ -74,6 +74,11 @@ impl Run<'_> {
                 );
                 FleetError::NotWorking { faults, help }
             }
+            (Ok(()), FleetError::Command { host, command, reason, help }) if failures.is_empty() => {
+                let before = help.map(|help| format!("{help}. Since then, ")).unwrap_or_default();
+                let help = Some(format!("{before}the change was rolled back, and {node} works"));
+                FleetError::Command { host, command, reason, help }
+            }
             (Ok(()), error) => error,
             (Err(verdict), error) if verdict.says_nothing_of_nodes() => {
                 self.leave_worse(node, way_out, error)
