@@ -106,20 +106,21 @@ impl<'a> FunctionCheck<'a> {
         use FunctionOutcome::{Fails, MayBeDenied, NotTried, Unknown, Works};
         use FunctionWeight::{Informative, Kept, Latent, Required};
         let is_past_unknown = self.before == Some(&FunctionReport::default());
-        let timeout = match (function.weight(), outcome, self.before.and_then(|it| it.outcome(function))) {
-            (Latent | Informative, ..) | (_, Works | NotTried(_), _) => Duration::ZERO,
-            // A Pod that is being rolled out may have to pull its image.
-            (Kept, Unknown(_), Some(Works)) => return self.timeout.max(RECOVERY_TIMEOUT),
-            (_, _, Some(Works)) => self.timeout,
-            // A Pod never starts at the first attempt, and the change may have repaired the node.
-            (_, Fails(_), Some(Fails(_))) if *function == Function::PodStart => STEADY_TIMEOUT,
-            (Kept, Fails(_), _) if is_past_unknown => STEADY_TIMEOUT,
-            (Kept, ..) | (Required, _, Some(Fails(_) | MayBeDenied(_))) => Duration::ZERO,
-            (Required, Unknown(_), _) if self.before.is_none() => Duration::ZERO,
-            (Required, MayBeDenied(_), _) => DENIED_TIMEOUT,
-            (Required, _, Some(before)) if before == outcome => Duration::ZERO,
-            (Required, ..) => self.timeout,
-        };
+        let timeout =
+            match (function.weight(), outcome, self.before.and_then(|it| it.comparable(function, outcome))) {
+                (Latent | Informative, ..) | (_, Works | NotTried(_), _) => Duration::ZERO,
+                // A Pod that is being rolled out may have to pull its image.
+                (Kept, Unknown(_), Some(Works)) => return self.timeout.max(RECOVERY_TIMEOUT),
+                (_, _, Some(Works)) => self.timeout,
+                // A Pod never starts at the first attempt, and the change may have repaired the node.
+                (_, Fails(_), Some(Fails(_))) if *function == Function::PodStart => STEADY_TIMEOUT,
+                (Kept, Fails(_), _) if is_past_unknown => STEADY_TIMEOUT,
+                (Kept, ..) | (Required, _, Some(Fails(_) | MayBeDenied(_))) => Duration::ZERO,
+                (Required, Unknown(_), _) if self.before.is_none() => Duration::ZERO,
+                (Required, MayBeDenied(_), _) => DENIED_TIMEOUT,
+                (Required, _, Some(before)) if before == outcome => Duration::ZERO,
+                (Required, ..) => self.timeout,
+            };
         timeout.min(self.timeout)
     }
 

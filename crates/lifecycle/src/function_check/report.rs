@@ -141,13 +141,20 @@ impl FunctionReport {
             .collect()
     }
 
+    /// The outcome in this earlier report that a new one is compared with. No policy denies a node its own Pods, so its query may have
+    /// worked only because a name server ran there, which a drain or a rollout has since moved.
+    pub(super) fn comparable(&self, function: &Function, now: &FunctionOutcome) -> Option<&FunctionOutcome> {
+        let may_have_moved = *function == Function::Dns && matches!(now, FunctionOutcome::MayBeDenied(_));
+        self.outcome(function).filter(|former| !may_have_moved || **former != FunctionOutcome::Works)
+    }
+
     /// Compares this report with the one from before an operation, which is empty if nothing is known of that time.
     pub fn findings(&self, before: &Self) -> FunctionFindings {
         use FunctionOutcome::{Fails, MayBeDenied, Unknown, Works};
         let (mut findings, mut doubts) = (FunctionFindings::default(), Self::default());
         for (function, outcome) in self.iter() {
             let Some(sentence) = outcome.sentence(function) else { continue };
-            let former = before.outcome(function);
+            let former = before.comparable(function, outcome);
             if function.weight() != FunctionWeight::Required {
                 match (function.weight(), outcome, former) {
                     (FunctionWeight::Informative, ..) => {}

@@ -204,17 +204,28 @@ fn an_operation_is_blamed_unless_the_function_failed_before() {
         (None, &unknown, whole, (0, 1)),
     ] {
         let report = |outcome: Option<&FunctionOutcome>| {
-            FunctionReport::from_iter(outcome.map(|it| (Function::Dns, it.clone())))
+            FunctionReport::from_iter(outcome.map(|it| (Function::PodDns, it.clone())))
         };
         let (case, former) = (format!("{before:?} {after:?}"), report(before));
         let findings = report(Some(after)).findings(&former);
         assert_eq!((findings.errors.len(), findings.warnings.len()), expected, "{case}");
         assert_eq!(
-            FunctionCheck::after_change(whole, &former).timeout_of(&Function::Dns, after),
+            FunctionCheck::after_change(whole, &former).timeout_of(&Function::PodDns, after),
             timeout,
             "{case}"
         );
     }
+}
+
+#[test]
+fn a_policy_excuses_the_query_of_a_node_whose_name_server_may_have_moved() {
+    let report = |outcome: &FunctionOutcome| FunctionReport::from_iter([(Function::Dns, outcome.clone())]);
+    let (before, denied) = (report(&Works), MayBeDenied("x".into()));
+    let findings = report(&denied).findings(&before);
+    assert_eq!((findings.errors.len(), findings.warnings.len()), (0, 1));
+    let check = FunctionCheck::after_change(RECOVERY_TIMEOUT, &before);
+    assert_eq!(check.timeout_of(&Function::Dns, &denied), DENIED_TIMEOUT);
+    assert_eq!(report(&Fails("x".into())).findings(&before).errors.len(), 1);
 }
 
 #[test]
