@@ -124,6 +124,7 @@ while read -r question; do
     '"function/choosePod"') echo '{"Ok":{"name":"check","image":{"Ok":"pause"}}}'; continue ;;
     '{"function/targets"'*) echo '{"Ok":{"podRanges":[],"policy":"None"}}'; continue ;;
     '{"function/probe"'*) echo '{"Ok":{"Service":"Works"}}'; continue ;;
+    '{"function/room"'*) echo '{"Ok":{"allocatable":{},"requested":{}}}'; continue ;;
     '{"function/'*) echo '{"Ok":null}'; continue ;;
     '"former/patches"' | '"former/edits"') echo '{"Ok":{}}'; continue ;;
     '"renewUnits"' | '"backupKey"') echo '{"Ok":null}'; continue ;;
