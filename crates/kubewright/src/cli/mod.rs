@@ -80,6 +80,8 @@ pub struct Invocation {
     pub task: Task,
     pub flags: Flags,
     pub positionals: Vec<String>,
+    /// The number of positional arguments before `--`, if that was given.
+    pub before_dashes: Option<usize>,
     /// Notices to print to stderr first, one for each line.
     pub notices: Vec<String>,
     /// All arguments, so that the command can be run again with them.
@@ -161,6 +163,7 @@ fn interpret(place: &Place, rest: &[&str]) -> Parsed {
                 task,
                 flags: arguments.flags,
                 positionals: arguments.positionals,
+                before_dashes: arguments.before_dashes,
                 notices: arguments.notices,
                 words: Vec::new(),
             })

@@ -21,6 +21,8 @@ const READ: [&str; 4] = ["config", "old-config", "kubeconfig", "discovery-file"]
 pub struct Arguments {
     pub flags: Flags,
     pub positionals: Vec<String>,
+    /// The number of positional arguments before `--`, if that was given.
+    pub before_dashes: Option<usize>,
     /// Notices about deprecated flags, one for each use.
     pub notices: Vec<String>,
     place: Place,
@@ -32,6 +34,7 @@ impl Arguments {
         Self {
             flags: Flags::new(place.clone()),
             positionals: Vec::new(),
+            before_dashes: None,
             notices: Vec::new(),
             place: place.clone(),
         }
@@ -42,6 +45,7 @@ impl Arguments {
         let mut rest = arguments.iter().copied();
         while let Some(argument) = rest.next() {
             if argument == "--" {
+                self.before_dashes = Some(self.positionals.len());
                 self.positionals.extend(rest.by_ref().map(str::to_owned));
             } else if let Some(name) = argument.strip_prefix("--") {
                 self.read_long(name, argument, &mut rest)?;

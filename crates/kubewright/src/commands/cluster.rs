@@ -1,6 +1,7 @@
 //! `cluster`: a whole cluster from one file.
 
 mod apply;
+mod arguments;
 mod drains;
 mod drift;
 mod exec;
@@ -47,7 +48,7 @@ use crate::cli::task::{Cluster, Task};
 use crate::render;
 
 const EXAMPLE: &str = include_str!("cluster.yaml");
-const FILE_HELP: &str = "see: kubewright cluster --help; an example: kubewright cluster example";
+const FILE_HELP: &str = "name your cluster file, or write one: kubewright cluster init --help";
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs a command of the group.
@@ -87,12 +88,20 @@ pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
     }
 }
 
-/// Reads and parses the cluster file that the command line names.
+/// Reads and parses the cluster file.
 fn file(command: &Command<'_>) -> Result<(PathBuf, ClusterFile), Failure> {
-    let path = command.invocation.positionals.first().map(PathBuf::from);
-    let path = path.ok_or_else(|| usage("name the file that describes the cluster", FILE_HELP))?;
-    let found = parse(command, &path, &read(command, &path)?)?;
-    Ok((path, found))
+    let path = path(command);
+    Ok((path.to_owned(), parse(command, path, &read(command, path)?)?))
+}
+
+/// Returns the path of the cluster file.
+fn path<'a>(command: &'a Command<'_>) -> &'a Path {
+    arguments::split(command.invocation).0
+}
+
+/// Returns the positional arguments other than the cluster file.
+fn operands<'a>(command: &'a Command<'_>) -> &'a [String] {
+    arguments::split(command.invocation).1
 }
 
 /// Reads the text of a cluster file.

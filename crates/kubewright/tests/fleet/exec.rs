@@ -83,3 +83,23 @@ fn commands_run_in_an_outage_and_on_hosts_that_are_no_nodes() {
     stage.succeeds("a", &format!("{EXEC} --hosts w1 -- true"));
     assert_eq!(reached(&stage), ["w1", "w1"]);
 }
+
+#[test]
+fn a_command_that_names_no_file_uses_cluster_yaml() {
+    let stage = cluster();
+    stage.refuses("a", "cluster status", "cluster.yaml does not exist");
+    fs::rename(stage.path("a/c.yaml"), stage.path("a/cluster.yaml")).unwrap();
+    stage.succeeds("a", "cluster status");
+    stage.told();
+    for words in ["-- true", "cluster.yaml -- true", "cluster.yaml true"] {
+        stage.succeeds("a", &format!("cluster exec {words}"));
+        assert_eq!(stage.told().iter().filter(|line| line.contains("true")).count(), 2, "{words}");
+    }
+    stage.refuses("a", "cluster exec uptime", "no command was given");
+    // The words of a command are not taken for the file.
+    for words in ["exec -- true", "patch -- true", "restore abort", "rotate-ca status", "rotate-ca start ca"]
+    {
+        stage.refuses("b", &format!("cluster {words}"), "cluster.yaml does not exist");
+    }
+    stage.refuses("a", "cluster rotate-ca other.yaml status", "other.yaml does not exist");
+}

@@ -132,7 +132,7 @@ The exit status is 0 if the rehearsal has passed, 1 if it has failed, and 2 if i
 
 pub const CLUSTER_RESTORE: Command = Command::run(
     Task::Cluster(Cluster::Restore),
-    "restore file [abort]",
+    "restore [file] [abort]",
     "Restore the cluster from a backup",
     &[
         &[
@@ -169,18 +169,18 @@ not work.
 With --practice, no Pod outside kube-system and the Pod network starts until you run the command that is printed at the end."#,
 )
 .example(
-    r#"  {program} cluster restore cluster.yaml
+    r#"  {program} cluster restore
 
   # Two of three control-plane hosts are destroyed, and the third has the newest data
-  {program} cluster restore cluster.yaml --gone cp2,cp3 --recover
+  {program} cluster restore --gone cp2,cp3 --recover
 
   # Give up an interrupted restore
-  {program} cluster restore cluster.yaml abort
+  {program} cluster restore abort
 
   # A practice run, with a copy of the file that has the addresses of spare hosts
   {program} cluster restore practice.yaml --practice"#,
 );
 
-pub const CLUSTER_ROTATE_KEY: Command = Command::run(Task::Cluster(Cluster::RotateKey), "rotate-key file", "Replace the key that encrypts Secrets", &[&[YES], EVENT_OUTPUT])
+pub const CLUSTER_ROTATE_KEY: Command = Command::run(Task::Cluster(Cluster::RotateKey), "rotate-key [file]", "Replace the key that encrypts Secrets", &[&[YES], EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long("Runs 'encryption rotate' and its further steps on all control-plane hosts. Nothing restarts. If it is interrupted, run it again.");

@@ -34,7 +34,9 @@ pub const CLUSTER: Command = Command::group(
 )
 .long(
     r#"The file names the hosts, and what each of them is. Kubewright copies itself to the hosts and runs there: it makes the same nodes
-as 'init' and 'join'. It needs an SSH server on each host, a user who is root or may use sudo without a password, and nothing else."#,
+as 'init' and 'join'. It needs an SSH server on each host, a user who is root or may use sudo without a password, and nothing else.
+
+If you name no file, each command uses cluster.yaml in the current directory."#,
 )
 .offered(OURS);
 
@@ -74,15 +76,15 @@ const EXAMPLE: Command =
     Command::run(Task::Cluster(Cluster::Example), "example", "Print a file to begin with", &[])
         .example("  {program} cluster example >cluster.yaml");
 
-const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan file", "Show what would be done on which host", &[PRINT])
+const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan [file]", "Show what would be done on which host", &[PRINT])
     .takes(Positionals::AtMost(1))
     .long("Connects to all hosts, and compares them with the file. Changes nothing but the Kubewright binary on each. Names what\nthe drains would lose, and fails if one of them is certain to be blocked.")
     .example(
-        r#"  {program} cluster plan cluster.yaml
+        r#"  {program} cluster plan
 
   # Have somebody look at the plan, and do just that
-  {program} cluster plan cluster.yaml -o json >plan.json
-  {program} cluster apply cluster.yaml --plan plan.json"#,
+  {program} cluster plan -o json >plan.json
+  {program} cluster apply --plan plan.json"#,
     );
 
 const TAKE_OVER_BACKUPS: Flag = Flag {
@@ -90,7 +92,7 @@ const TAKE_OVER_BACKUPS: Flag = Flag {
     ..TAKE_OVER
 };
 
-const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply file", "Create or change the cluster, so that it matches the file", &[&[YES, AGREED, TAKE_OVER_BACKUPS], BATCHES, DOWNLOADS, EVENT_OUTPUT])
+const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply [file]", "Create or change the cluster, so that it matches the file", &[&[YES, AGREED, TAKE_OVER_BACKUPS], BATCHES, DOWNLOADS, EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Shows what is to be done, asks, and does it: control-plane nodes one after the other, workers at once. Only differences from the
@@ -101,7 +103,7 @@ A host that is no longer in the file stays in the cluster. To take it out, give 
 
 const DRIFT: Command = Command::run(
     Task::Cluster(Cluster::Drift),
-    "drift file",
+    "drift [file]",
     "Show what others have changed on nodes, and accept or undo it",
     &[
         &[
@@ -127,15 +129,15 @@ with --only.
 On a cluster that Kubewright did not create, begin with --accept."#,
 )
 .example(
-    r#"  {program} cluster drift cluster.yaml
+    r#"  {program} cluster drift
 
   # Restore one file
-  {program} cluster drift cluster.yaml --revert --only /var/lib/kubelet/config.yaml"#,
+  {program} cluster drift --revert --only /var/lib/kubelet/config.yaml"#,
 );
 
 const STATUS: Command = Command::run(
     Task::Cluster(Cluster::Status),
-    "status file",
+    "status [file]",
     "Show whether the hosts are nodes that are ready",
     &[&[super::status::HTML], PRINT],
 )
@@ -143,13 +145,13 @@ const STATUS: Command = Command::run(
 .long("The exit status is 1 if a host cannot be reached, or is not the node that the file asks for.");
 
 const KUBECONFIG: Command =
-    Command::run(Task::Cluster(Cluster::Kubeconfig), "kubeconfig file", "Print a kubeconfig of the administrator, for this machine", &[])
+    Command::run(Task::Cluster(Cluster::Kubeconfig), "kubeconfig [file]", "Print a kubeconfig of the administrator, for this machine", &[])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Prints the administrator's kubeconfig from a control-plane node. If nodes reach the API servers by a proxy of their own, this file has
 the address of that node instead. Whoever has it may do everything in the cluster."#,
         )
-        .example("  {program} cluster kubeconfig cluster.yaml >admin.conf");
+        .example("  {program} cluster kubeconfig >admin.conf");
 
 const SERIAL: Flag = Flag::switch(
     "serial",
@@ -158,16 +160,16 @@ const SERIAL: Flag = Flag::switch(
 
 const EXEC: Command = Command::run(
     Task::Cluster(Cluster::Exec),
-    "exec file -- command...",
+    "exec [file] -- command...",
     "Run a command on all hosts, as root",
     &[&[HOSTS, SERIAL]],
 )
-.takes(Positionals::AtLeast(1))
+.takes(Positionals::Any)
 .example(
-    r#"  {program} cluster exec cluster.yaml -- uptime
+    r#"  {program} cluster exec -- uptime
 
   # On some of them, in a shell
-  {program} cluster exec cluster.yaml --hosts w1,w2 -- sh -c 'df -h /var/lib | tail -n 1'"#,
+  {program} cluster exec --hosts w1,w2 -- sh -c 'df -h /var/lib | tail -n 1'"#,
 );
 
 const ALLOW_QUORUM_LOSS: Flag = Flag::switch(
@@ -176,7 +178,7 @@ const ALLOW_QUORUM_LOSS: Flag = Flag::switch(
 );
 
 const RESET: Command =
-    Command::run(Task::Cluster(Cluster::Reset), "reset file", "Delete the cluster, and clean its hosts", &[&[ALLOW_QUORUM_LOSS, YES], EVENT_OUTPUT])
+    Command::run(Task::Cluster(Cluster::Reset), "reset [file]", "Delete the cluster, and clean its hosts", &[&[ALLOW_QUORUM_LOSS, YES], EVENT_OUTPUT])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Runs 'reset' on every host of the file that is a node, workers first. Everything that the cluster has stored is deleted. Programs that

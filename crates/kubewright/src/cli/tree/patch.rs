@@ -49,8 +49,8 @@ A control-plane node waits for the lock, and refuses if etcd would lose its majo
     .example("  {program} node patch")
     .commands(&[CONTINUE, ABORT]);
 
-pub const CLUSTER_PATCH: Command = Command::run(Task::Cluster(Cluster::Patch), "patch file [-- command...]", "Install the distribution's updates on all hosts, and reboot them if needed", &[ORDER, &[HOSTS], EVENT_OUTPUT])
-    .takes(Positionals::AtLeast(1))
+pub const CLUSTER_PATCH: Command = Command::run(Task::Cluster(Cluster::Patch), "patch [file] [-- command...]", "Install the distribution's updates on all hosts, and reboot them if needed", &[ORDER, &[HOSTS], EVENT_OUTPUT])
+    .takes(Positionals::Any)
     .long(
         r#"Does what 'node patch' does, on one node after the other: in the order of upgrades, and with the 'drain' and 'options' of the file.
 A node without work is not drained. The first failure ends the run, as does a host that is not back within 15 minutes.
@@ -58,8 +58,8 @@ A node without work is not drained. The first failure ends the run, as does a ho
 If the run is interrupted, run the same command again: it leaves out the hosts that are done."#,
     )
     .example(
-        r#"  {program} cluster patch cluster.yaml
+        r#"  {program} cluster patch
 
   # Your own command, and a reboot
-  {program} cluster patch cluster.yaml --reboot always -- /usr/local/sbin/update-firmware"#,
+  {program} cluster patch --reboot always -- /usr/local/sbin/update-firmware"#,
     );

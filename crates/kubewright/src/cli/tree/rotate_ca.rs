@@ -104,17 +104,17 @@ steps as the rotation, and ends with 'finish'."#,
 
 pub const CLUSTER_ROTATE_CA: Command = Command::run(
     Task::Cluster(Cluster::RotateCa),
-    "rotate-ca file [start [ROOT...] | continue | status | finish | abort]",
+    "rotate-ca [file] [start [ROOT...] | continue | status | finish | abort]",
     "Replace the CAs and the service account key on all hosts",
     &[FINISH_FLAGS, &[YES], EVENT_OUTPUT],
 )
-.takes(Positionals::AtLeast(1))
+.takes(Positionals::Any)
 .long(
     r#"Runs the commands of 'certs rotate-ca' on all hosts, in the right order. 'start', the default, does everything before 'finish': old
 certificates, kubeconfig files and tokens keep working. If a run is interrupted, or a worker node was off, run 'continue'."#,
 )
 .example(
-    r#"  {program} cluster rotate-ca cluster.yaml
-  {program} cluster rotate-ca cluster.yaml status
-  {program} cluster rotate-ca cluster.yaml finish --restart-workloads"#,
+    r#"  {program} cluster rotate-ca
+  {program} cluster rotate-ca status
+  {program} cluster rotate-ca finish --restart-workloads"#,
 );

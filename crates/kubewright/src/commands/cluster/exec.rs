@@ -10,18 +10,18 @@ use host::Code;
 use host::diagnostic::ExitStatus;
 use host::diagnostic::Explain;
 
-use super::{Command, Failure, connect_except, file, refuse_empty};
+use super::{Command, Failure, connect_except, file, operands, refuse_empty};
 use crate::cli::names;
 use crate::render;
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
-    let usage = "kubewright cluster exec FILE -- COMMAND";
+    let usage = "kubewright cluster exec [FILE] -- COMMAND";
     let invalid = |message: String| Failure::invalid(Code("cluster.usage"), message, Some(usage.into()));
-    let (_, file) = file(command)?;
-    let words = command.invocation.positionals.get(1..).unwrap_or_default();
+    let words = operands(command);
     if words.is_empty() {
         return Err(invalid("no command was given".into()));
     }
+    let (_, file) = file(command)?;
     let wanted = command.invocation.flags.list(names::HOSTS);
     refuse_empty(command, names::HOSTS, wanted.is_empty())?;
     if let Some(unknown) = wanted.iter().find(|name| !file.hosts.iter().any(|host| host.name == **name)) {

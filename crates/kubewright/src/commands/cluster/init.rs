@@ -1,6 +1,6 @@
 //! `cluster init`: generates a cluster file from addresses, a running cluster, or the files of another tool.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use cluster::kube::{Client, Connection as Access};
 use fleet::connection::Connection;
@@ -12,7 +12,7 @@ use host::files::FileSpec;
 use host::{Code, ShellWord};
 use lifecycle::settings::features::requests::FindFeatures;
 
-use super::{parse, sockets};
+use super::{parse, path, sockets};
 use crate::cli::names::{self, Name};
 use crate::commands::bundle::{file_name, version_at_hand};
 use crate::commands::format::format;
@@ -20,8 +20,6 @@ use crate::commands::{Command, Failure, wait};
 use crate::env::variable;
 use crate::render;
 use crate::render::document::Document;
-
-const FILE: &str = "cluster.yaml";
 
 /// A generated file and its notes.
 struct Described {
@@ -37,9 +35,9 @@ struct Note {
 /// Writes the file or, with a structured output format, prints it.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
-    let path = target(command);
+    let path = path(command);
     let host = command.context.host;
-    if !prints(command) && host.info(&path).map_err(|e| Failure::of(&e))?.is_some() {
+    if !prints(command) && host.info(path).map_err(|e| Failure::of(&e))?.is_some() {
         let message = format!("{} exists already", path.display());
         let help = "choose another name: kubewright cluster init [...] FILE";
         return Err(Failure::refused(Code("cluster.exists"), message, help));
@@ -56,9 +54,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         render::print(&rendered);
         return Ok(());
     }
-    ignore_secrets(host, &path).map_err(|e| Failure::of(&e))?;
+    ignore_secrets(host, path).map_err(|e| Failure::of(&e))?;
     // A bare file name has no parent directory, which is needed for the temporary file.
-    let place = Path::new(".").join(&path);
+    let place = Path::new(".").join(path);
     // Only the owner may read the file, because etcd and control-plane settings can contain passwords.
     host.write_file(&FileSpec::new(&place, 0o600, file.as_bytes())).map_err(|e| Failure::of(&e))?;
     for Note { place, message } in &notes {
@@ -69,7 +67,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     render::print(&format!(
         "{gap}Wrote {}. The .gitignore beside it keeps keys and passwords out of Git.\nLook through the file, and then see what would be done:\n\n  kubewright cluster plan {}\n",
         path.display(),
-        ShellWord::of(&path)
+        ShellWord::of(path)
     ));
     Ok(())
 }
@@ -77,11 +75,6 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
 /// Whether the file is printed instead of written.
 fn prints(command: &Command<'_>) -> bool {
     command.invocation.flags.string(names::OUTPUT) != "text"
-}
-
-/// Returns the path of the file to write.
-fn target(command: &Command<'_>) -> PathBuf {
-    command.invocation.positionals.first().map_or_else(|| PathBuf::from(FILE), PathBuf::from)
 }
 
 /// A function that describes a cluster from the value of a `--from-*` flag.
@@ -166,9 +159,9 @@ fn finish(draft: Draft) -> Described {
 fn finish_other(command: &Command<'_>, mut draft: Draft) -> Described {
     draft.kubernetes_version = version_at_hand(command.context.host, "");
     let mut described = finish(draft);
-    let path = target(command);
-    let checked = parse(command, &path, &described.file)
-        .and_then(|file| file.check_new_cluster(&path).map_err(|e| Failure::of(&e)));
+    let path = path(command);
+    let checked = parse(command, path, &described.file)
+        .and_then(|file| file.check_new_cluster(path).map_err(|e| Failure::of(&e)));
     let faults = checked.err().map(|failure| failure.diagnostic.faults).unwrap_or_default();
     let note = |Fault { place, message, .. }| Note {
         place,

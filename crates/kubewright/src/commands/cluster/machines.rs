@@ -1,7 +1,5 @@
 //! The terminal's side of `cluster up`, `scale` and `down`: their flags, prompts and output.
 
-use std::path::Path;
-
 use fleet::FleetError;
 use fleet::file::ClusterFile;
 use fleet::operations::machines::provider::{Machine, names_of};
@@ -15,13 +13,11 @@ use pki::RandomnessError;
 use serde_json::{Value, json};
 
 use super::operator::{Terminal, convergence};
-use super::{batches, confirm, drains, parse, refuse_empty, usage};
+use super::{batches, confirm, drains, parse, path, refuse_empty, usage};
 use crate::cli::names;
 use crate::commands::bundle::{file_name, version_at_hand};
 use crate::commands::system::{IS_MAC, needs_linux};
 use crate::commands::{Command, Failure};
-
-const FILE: &str = "cluster.yaml";
 
 pub(super) fn up(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
@@ -64,10 +60,6 @@ pub(super) fn down(command: &Command<'_>) -> Result<(), Failure> {
     })?;
     report(command, outcome);
     Ok(())
-}
-
-fn path<'a>(command: &'a Command<'_>) -> &'a Path {
-    Path::new(command.invocation.positionals.first().map_or(FILE, String::as_str))
 }
 
 /// Reads `--zone`, `--region` and `--subnet`.

@@ -36,7 +36,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
             "name hosts as the file does, such as: --hosts w1,w2",
         ));
     }
-    let order = order(command, command.invocation.positionals.get(1..).unwrap_or_default());
+    let order = order(command, super::operands(command));
     let (fleet, off, (mut work, hosts)) = arrive(command, &file, |fleet| {
         let hosts = fleet.facts(waits)?;
         Ok((fleet.plan_patch(&hosts, &only, &order)?, hosts))

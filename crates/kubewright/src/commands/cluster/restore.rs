@@ -20,7 +20,7 @@ use serde_json::json;
 
 use self::texts::Ending;
 use super::operator::{Terminal, convergence};
-use super::{Command, Failure, Output, file, refuse_empty, usage};
+use super::{Command, Failure, Output, file, operands, refuse_empty, usage};
 use crate::cli::names;
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
@@ -82,10 +82,10 @@ fn report(
 fn gives_up(command: &Command<'_>) -> Result<bool, Failure> {
     let help =
         "to resume a restore, run its command again. To give it up: kubewright cluster restore FILE abort";
-    match command.invocation.positionals.as_slice() {
-        [_, word] if word == "abort" => Ok(true),
-        [_, _] => Err(usage("only the word abort may follow the file", help)),
-        _ => Ok(command.invocation.flags.bool(names::ABORT)),
+    match operands(command) {
+        [word] if word == "abort" => Ok(true),
+        [_, ..] => Err(usage("only the word abort may follow the file", help)),
+        [] => Ok(command.invocation.flags.bool(names::ABORT)),
     }
 }
 

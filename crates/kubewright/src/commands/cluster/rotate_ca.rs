@@ -14,14 +14,14 @@ use serde_json::{Value, json};
 
 use super::operator::identity;
 use super::story::{show, show_host_event};
-use super::{Command, Failure, connect, file, holder, usage};
+use super::{Command, Failure, connect, file, holder, operands, usage};
 use crate::cli::names;
 use crate::commands::certs::rotate_ca::render_status;
 use crate::commands::certs::rotation_summary::RotationSummary;
 use crate::render::table;
 
 const USAGE: &str =
-    "kubewright cluster rotate-ca FILE [start [ROOT...] | continue | status | finish | abort]";
+    "kubewright cluster rotate-ca [FILE] [start [ROOT...] | continue | status | finish | abort]";
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (path, file) = file(command)?;
@@ -86,7 +86,7 @@ fn order<'a>(
     command: &'a Command<'_>,
     finish_flags: &'a [String],
 ) -> Result<Option<(RotationOrder<'a>, &'static str)>, Failure> {
-    let (verb, rest) = match command.invocation.positionals.get(1..).unwrap_or_default() {
+    let (verb, rest) = match operands(command) {
         [] => ("start", &[][..]),
         [verb, rest @ ..] => (verb.as_str(), rest),
     };
