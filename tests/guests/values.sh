@@ -47,6 +47,13 @@ is_stopped() {
     file_with "$@"; not printing apply
     settings_of w2 | diff of-w2 -; settings_of_cluster | diff of-cluster -
 }
+# is_killed_once COMMAND...: starts `apply`, and kills it as soon as the command succeeds.
+is_killed_once() {
+    kubewright cluster apply cluster.yaml --yes &
+    local run=$!
+    until "$@"; do kill -0 $run; sleep 0.2; done
+    kill -KILL $run; not wait $run
+}
 # The usual file has nothing to do, nothing has drifted, and a new Pod on each node reaches a new Service and the database.
 is_as_before() {
     local probe=new-$(date +%s) deadline=$((SECONDS + 90))

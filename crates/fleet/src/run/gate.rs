@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use host::parallel::in_parallel;
-use lifecycle::function_check::requests::{ListUncheckedNodes, MarkUnchecked, ObserveRoom, ProbeImagePulls};
-use lifecycle::function_check::{Function, FunctionOutcome, FunctionReport, NodeRoom, RECOVERY_TIMEOUT};
+use lifecycle::function_check::requests::{ListUncheckedNodes, MarkUnchecked, ProbeImagePulls};
+use lifecycle::function_check::{
+    BeforeChange, FormerWorkloads, Function, FunctionOutcome, FunctionReport, RECOVERY_TIMEOUT,
+};
 use lifecycle::node::requests::{ObserveNodeService, UncordonNode};
 
 use super::function_check::{CHECKING, NodeCheck, faults_of};
@@ -41,8 +43,8 @@ pub(super) struct GateState {
     pub(super) awaited: BTreeMap<String, Step>,
     /// What the steps have replaced, by action and host; `None` once it is restored.
     pub(super) replaced: BTreeMap<(Action, String), Option<FormerSettings>>,
-    /// The room on each node right before a change of its settings, until the check after that change.
-    rooms: BTreeMap<String, NodeRoom>,
+    /// The workloads of each node before its first change since its last pass, which an earlier run may have made.
+    pub(super) workloads: BTreeMap<String, FormerWorkloads>,
     /// Whether the run has waited for the cloud controller manager.
     pub(super) is_initialized: bool,
     /// When a step has last restarted a control plane.
@@ -51,7 +53,7 @@ pub(super) struct GateState {
 
 impl Fleet<'_> {
     /// The nodes of the file that an earlier run has changed and not seen to work again, each with what worked before.
-    pub(crate) fn suspects(&self, plan: &Plan) -> Result<BTreeMap<String, FunctionReport>, FleetError> {
+    pub(crate) fn suspects(&self, plan: &Plan) -> Result<BTreeMap<String, BeforeChange>, FleetError> {
         let member = plan.member.as_ref().and_then(|name| self.connections.get(name));
         let Some(member) = member.filter(|_| plan.gate_scope == GateScope::AllChanges) else {
             return Ok(BTreeMap::new());
@@ -92,7 +94,8 @@ impl<'a> Run<'a> {
             }
             verdicts.insert(node, verdict);
         }
-        for (node, worked) in &suspects {
+        for (node, BeforeChange { verdict: worked, workloads }) in &suspects {
+            lock(&self.gate).workloads.insert(node.clone(), workloads.clone());
             let now = verdicts.remove(node).unwrap_or_default();
             if now.has_started_pod() && now.findings(worked).errors.is_empty() {
                 lock(&self.gate).first_suspects.remove(node);
@@ -169,12 +172,7 @@ impl<'a> Run<'a> {
                 let pulls = site.connection.query(&ProbeImagePulls)?;
                 lock(&self.gate).verdicts.entry(subject.into()).and_modify(|it| *it = it.clone().or(&pulls));
             }
-            let has_worked = |verdict: &FunctionReport| verdict.working() != FunctionReport::default();
-            let has_worked = lock(&self.gate).verdicts.get(subject).is_some_and(has_worked);
-            if has_worked && matches!(gate, Gate::Node(Recovery::RollBack)) {
-                let room = member.query(&ObserveRoom { node: subject.into() })?;
-                lock(&self.gate).rooms.insert(subject.into(), room);
-            }
+            self.observe_workloads(step, member, subject)?;
             self.mark_unchecked(member, subject)?;
             lock(&self.gate).marked.insert(subject.into());
         }
@@ -262,11 +260,10 @@ impl<'a> Run<'a> {
             probes_pulls: step.is_some_and(concerns_pulls),
             ..NodeCheck::new(member, node, timeout)
         };
-        let room = lock(&self.gate).rooms.remove(name);
         let (verdict, mut findings) =
             check.compare(&before, &|event| (self.order.on_event)(name, HostEvent::Event(event)))?;
-        if let Some(former) = room.filter(|_| findings.errors.is_empty()) {
-            findings.errors = member.query(&ObserveRoom { node: name.into() })?.shortages(&former);
+        if findings.errors.is_empty() {
+            findings.errors = self.harm_to_workloads(member, name)?;
         }
         if !findings.errors.is_empty() {
             return Err(FleetError::NotWorking {
@@ -278,17 +275,22 @@ impl<'a> Run<'a> {
         let mut state = lock(&self.gate);
         state.suspects.remove(name);
         state.marked.remove(name);
+        state.workloads.remove(name);
         state.verdicts.insert(name.into(), verdict);
         Ok(())
     }
 
     /// Records on a Node what works there. A node on which nothing was seen to work has nothing to lose.
     pub(super) fn mark_unchecked(&self, member: &Connection, node: &str) -> Result<(), FleetError> {
+        let Some(verdict) = self.working_verdict(node) else { return Ok(()) };
+        let workloads = lock(&self.gate).workloads.get(node).cloned().unwrap_or_default();
+        member.query(&MarkUnchecked { node: node.into(), before: Some(BeforeChange { verdict, workloads }) })
+    }
+
+    /// The verdict that a node has to equal, if anything works in it.
+    pub(super) fn working_verdict(&self, node: &str) -> Option<FunctionReport> {
         let verdict = lock(&self.gate).verdicts.get(node).cloned();
-        match verdict.filter(|verdict| verdict.working() != FunctionReport::default()) {
-            None => Ok(()),
-            before => member.query(&MarkUnchecked { node: node.into(), before }),
-        }
+        verdict.filter(|verdict| verdict.working() != FunctionReport::default())
     }
 
     /// A suspect stays cordoned until its check, which may need Pods that can run only there, such as a webhook's.

@@ -24,6 +24,7 @@ mod ports;
 mod recovery;
 mod rollback;
 pub mod supply;
+mod workloads;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};

@@ -45,7 +45,7 @@ pub use report::{FunctionFindings, FunctionOutcome, FunctionReport};
 pub use room::NodeRoom;
 pub use targets::FunctionTargets;
 pub use trial_pod::TrialPod;
-pub use unchecked_nodes::UNCHECKED_ANNOTATION;
+pub use unchecked_nodes::{BeforeChange, FormerWorkloads, UNCHECKED_ANNOTATION};
 
 /// The pause between two attempts.
 pub const ATTEMPT_INTERVAL: Duration = Duration::from_millis(300);

@@ -6,7 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    FunctionReport, FunctionTargets, NodeRoom, TrialPod, image_pulls, probes, unasked, unchecked_nodes,
+    BeforeChange, FunctionReport, FunctionTargets, NodeRoom, TrialPod, image_pulls, probes, unasked,
+    unchecked_nodes,
 };
 use crate::node::administrator;
 use crate::protocol::{Agent, Refusal, Request, SHORT_TIMEOUT};
@@ -132,7 +133,7 @@ impl Request for DeleteTrialPod {
 pub struct ListUncheckedNodes;
 
 impl Request for ListUncheckedNodes {
-    type Answer = BTreeMap<String, FunctionReport>;
+    type Answer = BTreeMap<String, BeforeChange>;
     const NAME: &str = "function/listUnchecked";
     const DOING: &str = CHECKING;
 
@@ -147,7 +148,7 @@ pub struct MarkUnchecked {
     /// The node that is changed.
     pub node: String,
     /// What works before the change; `None` once the check has passed.
-    pub before: Option<FunctionReport>,
+    pub before: Option<BeforeChange>,
 }
 
 impl Request for MarkUnchecked {

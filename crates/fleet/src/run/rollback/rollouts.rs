@@ -50,6 +50,21 @@ impl Fleet<'_> {
         objects
     }
 
+    /// The add-ons whose Pods a step may replace, and that are ready.
+    pub(crate) fn ready_add_ons(
+        &self,
+        step: &Step,
+        member: &Connection,
+    ) -> Result<Vec<ObjectId>, FleetError> {
+        let mut ready = Vec::new();
+        for object in self.objects_of(step).into_iter().filter(|object| object.kind != "ConfigMap") {
+            if member.query(&CheckReadiness(vec![object.clone()]))?.is_none() {
+                ready.push(object);
+            }
+        }
+        Ok(ready)
+    }
+
     /// Does the work of a step on a control-plane node, and fails unless the add-ons that were ready before get ready again.
     pub(crate) fn with_rollouts(
         &self,
@@ -57,12 +72,7 @@ impl Fleet<'_> {
         site: Site<'_>,
         work: impl FnOnce() -> Result<(), FleetError>,
     ) -> Result<(), FleetError> {
-        let mut ready = Vec::new();
-        for object in self.objects_of(step).into_iter().filter(|object| object.kind != "ConfigMap") {
-            if site.connection.query(&CheckReadiness(vec![object.clone()]))?.is_none() {
-                ready.push(object);
-            }
-        }
+        let ready = self.ready_add_ons(step, site.connection)?;
         work()?;
         let Some(Obstacle { object, reason, .. }) = self.wait_for_rollouts(site, site.connection, ready)?
         else {
@@ -88,7 +98,8 @@ impl Fleet<'_> {
         self.wait_for_rollouts(site, member, workloads.collect()).map(drop)
     }
 
-    fn wait_for_rollouts(
+    /// Returns the first of these rollouts that has stalled.
+    pub(crate) fn wait_for_rollouts(
         &self,
         site: Site<'_>,
         member: &Connection,

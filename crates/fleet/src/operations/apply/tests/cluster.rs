@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::agent::reach::Reach;
 use lifecycle::drift::Edit;
-use lifecycle::function_check::FunctionReport;
+use lifecycle::function_check::BeforeChange;
 use lifecycle::function_check::requests::MarkUnchecked;
 use lifecycle::readdress::{NodeAddresses, Relocation, Stage};
 use lifecycle::sandbox::Verdict;
@@ -49,7 +49,7 @@ pub(super) struct Cluster {
     /// What the sandbox says about any files.
     pub(super) verdict: Option<Verdict>,
     /// What worked on the nodes that have not passed a check since their change.
-    pub(super) unchecked: BTreeMap<String, FunctionReport>,
+    pub(super) unchecked: BTreeMap<String, BeforeChange>,
     pub(super) add_ons: AddOns,
     version: String,
     /// The values of [`SETTINGS`].
