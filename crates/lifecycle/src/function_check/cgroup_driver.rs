@@ -10,18 +10,18 @@ use host::Observe;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 
 use super::Function;
-use super::FunctionOutcome::{self, Fails, Works};
+use super::FunctionOutcome::{self, Fails, Unknown, Works};
 
-/// Returns `None` if a driver is not known.
+/// Returns `None` without a runtime, which the node's readiness shows, or if the runtime names no driver.
 pub(super) async fn check(
     host: &dyn Observe,
     runtime: Option<&Runtime>,
     kubelet: &KubeletSettings,
 ) -> Option<(Function, FunctionOutcome)> {
     let (runtime, configured) = (runtime?, kubelet.cgroup_driver.unwrap_or(CgroupDriver::Cgroupfs));
-    let (of_runtime, is_reported) = match runtime.runtime_config().await.ok()? {
-        Some(config) => (config.cgroup_driver?, true),
-        None => (runtime.status(Detail::Configuration).await.ok()?.cgroup_driver()?, false),
+    let (of_runtime, is_reported) = match driver_of(runtime).await {
+        Ok(found) => found?,
+        Err(error) => return Some((Function::CgroupDriver, Unknown(error.to_string()))),
     };
     if of_runtime == configured {
         return Some((Function::CgroupDriver, Works));
@@ -38,6 +38,14 @@ pub(super) async fn check(
             Fails(format!("the kubelet has {}, but uses the runtime's {other}", unused.name())),
         ),
         None => (Function::CgroupDriver, Works),
+    })
+}
+
+/// The runtime's driver, and whether the runtime reports it to kubelets.
+async fn driver_of(runtime: &Runtime) -> Result<Option<(CgroupDriver, bool)>, cri::Error> {
+    Ok(match runtime.runtime_config().await? {
+        Some(config) => config.cgroup_driver.map(|driver| (driver, true)),
+        None => runtime.status(Detail::Configuration).await?.cgroup_driver().map(|driver| (driver, false)),
     })
 }
 
