@@ -36,6 +36,8 @@ pub enum ExitStatus {
     Unfinished = 9,
     /// Only some of several tasks succeeded; the output names the others.
     Partly = 10,
+    /// `cluster plan --exit-code` has found changes or drift.
+    Differs = 11,
     /// Windows must restart; the same command then resumes. The process exits with 3010, whose low byte this is.
     RestartNeeded = 194,
 }

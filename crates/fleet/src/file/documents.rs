@@ -49,7 +49,7 @@ pub struct KubeadmDocuments {
     /// The arguments that would keep a host's kubelet from starting, by host name. A running node may have them anyway.
     refused: BTreeMap<String, Vec<Fault>>,
     /// The version that the user's file names. A stage of an upgrade has an earlier one in `kubernetesVersion`.
-    last_version: String,
+    pub(super) last_version: String,
 }
 
 impl From<Vec<Json>> for KubeadmDocuments {
@@ -134,6 +134,25 @@ impl ClusterFile {
     pub fn check_new_cluster(&self, path: &Path) -> Result<(), FleetError> {
         let hosts = self.hosts.iter().filter(|host| host.state == State::Present);
         refuse(path, &[self.kubeadm.faults.clone(), self.refused_by(hosts)].concat())
+    }
+
+    /// Fails if a component would reject the documents, now that they have what `files` and `hardened` add.
+    pub(crate) fn check_completed_documents(
+        &self,
+        path: &Path,
+        host: &dyn Observe,
+    ) -> Result<(), FleetError> {
+        let version = self.kubernetes_version.as_str();
+        let root = json!({ "kubeadm": self.kubeadm.all, "kubernetesVersion": version });
+        let documents = self.documents(path, &node(&root, Span { line: 1, column: 1 }));
+        let objections = match interpret(&documents, version, release_of(version)) {
+            Ok(config) => self.objections_to(&config, host),
+            Err(error) => error.faults().into_iter().map(|fault| fault.message).collect(),
+        };
+        refuse(
+            path,
+            &Vec::from_iter(objections.into_iter().map(|message| Fault::at(path.display(), message))),
+        )
     }
 
     /// Returns the faults that would keep the kubelets of these hosts from starting.
@@ -236,7 +255,7 @@ impl ClusterFile {
     }
 
     /// Runs the checks and returns their errors, except those that the cluster file ignores.
-    fn objections(&self, checks: &[Check], host: &dyn Observe) -> Vec<String> {
+    pub(super) fn objections(&self, checks: &[Check], host: &dyn Observe) -> Vec<String> {
         let runtime = RuntimeAnswers::unasked();
         let mut view = View::new(host, &runtime);
         view.called_as = CalledAs::Kubewright;
@@ -271,12 +290,16 @@ fn interpret(
     Ok(config)
 }
 
+fn release_of(version: &str) -> &'static Release {
+    version.parse().map_or(Release::newest(), |it: KubernetesVersion| Release::nearest(it.minor))
+}
+
 /// Returns the policy with which `kubewright init` reads its configuration.
 fn policy(release: &'static Release) -> Policy {
     Policy::new(Strictness::Refuse, Experimental::Refused, release)
 }
 
-fn refuse(path: &Path, faults: &[Fault]) -> Result<(), FleetError> {
+pub(super) fn refuse(path: &Path, faults: &[Fault]) -> Result<(), FleetError> {
     match faults {
         [] => Ok(()),
         faults => Err(FleetError::File { path: path.into(), faults: faults.to_vec() }),

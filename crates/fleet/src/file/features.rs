@@ -51,7 +51,7 @@ impl ApiServerFile {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(from = "NamedFile")]
 pub struct Registries {
-    file: NamedFile,
+    pub(super) file: NamedFile,
     rendered: RegistryFiles,
 }
 
@@ -70,7 +70,10 @@ impl Described for Registries {
 impl Registries {
     /// Returns the warnings. A `ca` with a relative path lies beside the file, and containerd looks for it beside `hosts.toml`.
     fn read(&mut self, host: &dyn Host, beside: &Path) -> Result<Vec<Fault>, Vec<Fault>> {
-        self.file.read(host, beside).map_err(|fault| vec![fault])?;
+        self.file.read_if_present(host, beside).map_err(|fault| vec![fault])?;
+        if self.file.is_missing {
+            return Ok(Vec::new());
+        }
         let mut found = parse_registries(&self.file.path, self.file.content.expose())?;
         self.rendered = found
             .hosts
@@ -152,7 +155,7 @@ impl ClusterFile {
     }
 
     /// Reads the files that `backup`, `httpProxy`, `registries` and `files` name, and adds to the kubeadm documents what `files` and `hardened` set.
-    /// Also checks the patches and the manifest of the Pod network. Returns warnings.
+    /// Also checks the patches and the manifest of the Pod network. Files with secrets may be missing. Returns warnings.
     pub fn read_features(&mut self, path: &Path, host: &dyn Host) -> Result<Vec<String>, FleetError> {
         let mut faults: Vec<Fault> =
             self.files.iter_mut().filter_map(|file| file.from.read(host, path).err()).collect();
@@ -246,7 +249,11 @@ impl ClusterFile {
         Features {
             is_hardened: self.hardened,
             files: is_control_plane.then(|| self.api_server_files()).flatten(),
-            registries: self.registries.as_ref().map(|it| it.rendered.clone()),
+            registries: self
+                .registries
+                .as_ref()
+                .filter(|it| !it.file.is_missing)
+                .map(|it| it.rendered.clone()),
             backups: self.backup.as_ref().filter(|_| is_control_plane).map(Backup::order),
             local_backups: (is_control_plane && !self.backup.as_ref().is_some_and(Backup::is_local))
                 .then_some(self.local_backups.unwrap_or(true)),

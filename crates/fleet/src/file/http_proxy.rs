@@ -34,7 +34,7 @@ impl ClusterFile {
     /// Reads the password, and checks the field.
     pub(super) fn read_http_proxy(&mut self, host: &dyn Observe, path: &Path) -> Result<(), Fault> {
         if let Some(file) = self.http_proxy.as_mut().and_then(|fields| fields.password_file.as_mut()) {
-            file.read(host, path)?;
+            file.read_if_present(host, path)?;
             // A password may have any letter, so none may be replaced.
             kubeadm::config::user_file::text(&file.path, file.content.expose()).map(host::Secret::new)?;
         }
@@ -42,9 +42,10 @@ impl ClusterFile {
         self.parse_http_proxy().transpose().map(drop).map_err(fault)
     }
 
-    /// What the hosts get. It is `None` without the field, or before [`Self::read_features`] has read its password.
+    /// What the hosts get. It is `None` without the field, or unless [`Self::read_features`] has read its password.
     pub(crate) fn http_proxy_setting(&self) -> Option<HttpProxySetting> {
-        self.parse_http_proxy()?.ok()
+        let is_missing = self.http_proxy.as_ref()?.password_file.as_ref().is_some_and(|file| file.is_missing);
+        self.parse_http_proxy()?.ok().filter(|_| !is_missing)
     }
 
     /// The proxy for the downloads of this machine.
@@ -54,8 +55,9 @@ impl ClusterFile {
 
     fn parse_http_proxy(&self) -> Option<Result<HttpProxySetting, String>> {
         let HttpProxyFields { url, password_file, no_proxy } = self.http_proxy.as_ref()?;
-        let setting =
-            HttpProxySetting::parse(url, password_file.as_ref().map(NamedFile::text).as_deref(), no_proxy);
+        // The other fields are checked without the password too.
+        let password = |file: &NamedFile| if file.is_missing { "unknown".into() } else { file.text() };
+        let setting = HttpProxySetting::parse(url, password_file.as_ref().map(password).as_deref(), no_proxy);
         Some(setting.map(|setting| setting.with_direct(self.own_addresses())))
     }
 
@@ -121,6 +123,19 @@ mod tests {
             assert!(message.starts_with(expected), "{message}");
         };
         check("{url: 'http://ann@proxy'}", "httpProxy: the URL names a user, but there is no password");
-        check("{url: 'http://ann@proxy', passwordFile: lost}", "there is no such file");
+        check(
+            "{url: 'http://proxy', passwordFile: lost}",
+            "httpProxy: there is a password, but the URL names no user",
+        );
+    }
+
+    #[test]
+    fn no_host_gets_a_proxy_whose_password_file_is_missing() {
+        let (path, fields) =
+            (Path::new("/srv/cluster.yaml"), "httpProxy: {url: 'http://ann@proxy', passwordFile: lost}\n");
+        let mut file = ClusterFile::parse(path, &format!("{BEGINNING}{fields}{ONE_HOST}")).unwrap();
+        file.read_http_proxy(&FakeHost::ready(), path).unwrap();
+        assert_eq!(file.http_proxy_setting(), None);
+        assert!(file.require_secrets_of_hosts(path).is_err());
     }
 }

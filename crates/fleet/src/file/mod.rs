@@ -26,10 +26,12 @@ mod named_file;
 pub(crate) mod network;
 mod node;
 mod packages;
+mod patched_arguments;
 pub mod patches;
 pub mod record;
 mod reference;
 mod schema;
+mod secret_files;
 mod size;
 
 use std::collections::BTreeMap;

@@ -32,6 +32,8 @@ pub struct FleetState {
     pub etcd_members: EtcdMembers,
     /// What others have changed on the hosts since their baselines were recorded.
     pub edits: Vec<Edited>,
+    /// The nodes that have no baseline, so that their drift is unknown.
+    pub without_baseline: Vec<String>,
     /// How the settings that all nodes share differ from the file.
     pub settings: SettingChanges,
     /// The cluster's values for the fields outside the kubeadm documents.

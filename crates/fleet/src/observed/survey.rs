@@ -33,10 +33,13 @@ impl Fleet<'_> {
         hosts: BTreeMap<String, Dated>,
         silent: BTreeSet<String>,
     ) -> Result<FleetState, FleetError> {
+        let nodes = self.nodes(&hosts)?;
+        let (edits, without_baseline) = self.edits(&hosts)?;
         let mut seen = FleetState {
-            nodes: self.nodes(&hosts)?,
+            nodes,
             etcd_members: self.etcd_members(&hosts),
-            edits: self.edits(&hosts)?,
+            edits,
+            without_baseline,
             prepared: self.ask_prepared(&hosts)?,
             hosts,
             silent,
@@ -207,21 +210,24 @@ impl Fleet<'_> {
     }
 
     /// Returns what others have changed on each node since its baseline was recorded. A change to a cluster object is
-    /// reported for one node only.
-    pub fn edits(&self, hosts: &BTreeMap<String, Dated>) -> Result<Vec<Edited>, FleetError> {
+    /// reported for one node only. Also returns the nodes that have no baseline.
+    fn edits(&self, hosts: &BTreeMap<String, Dated>) -> Result<(Vec<Edited>, Vec<String>), FleetError> {
         let is_node = |(facts, _): &Dated| facts.node.is_some() && facts.unfinished.is_none();
         let nodes = self.connections.values().filter(|it| hosts.get(&it.name).is_some_and(is_node));
         let nodes: Vec<&Connection> = nodes.collect();
-        let ask = |connection: &&Connection| {
-            let edits = connection.query(&ListDrift)?;
-            Ok(Edited { host: connection.name.clone(), edits })
-        };
-        let mut found = all(in_parallel(&nodes, PARALLEL_QUERIES, ask))?;
+        let ask = |node: &&Connection| Ok((node.name.clone(), node.query(&ListDrift)?));
+        let (mut found, mut without_baseline) = (Vec::new(), Vec::new());
+        for (host, edits) in all(in_parallel(&nodes, PARALLEL_QUERIES, ask))? {
+            match edits {
+                Some(edits) => found.push(Edited { host, edits }),
+                None => without_baseline.push(host),
+            }
+        }
         let mut reported = BTreeSet::new();
         for edited in &mut found {
             edited.edits.retain(|edit| edit.is_of_host() || reported.insert(edit.clone()));
         }
         found.retain(|edited| !edited.edits.is_empty());
-        Ok(found)
+        Ok((found, without_baseline))
     }
 }

@@ -5,6 +5,7 @@ mod drift;
 pub mod identity;
 pub mod machines;
 pub mod moves;
+mod offline;
 pub mod patch;
 pub mod restore;
 pub mod rotation;

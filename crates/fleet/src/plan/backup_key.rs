@@ -18,29 +18,19 @@ impl Plan {
         self.other_key.as_ref().filter(|_| self.scheduling_hosts().next().is_some())
     }
 
-    /// Notes what is not compared and which key is replaced. Fails if a step needs a file that this machine lacks.
-    pub(super) fn mind_backup_key(
-        mut self,
-        file: &ClusterFile,
-        seen: &FleetState,
-    ) -> Result<Self, FleetError> {
-        let Some(backup) = &file.backup else { return Ok(self) };
+    /// Notes which key is replaced. A missing key is not known to be another one.
+    pub(super) fn mind_backup_key(mut self, file: &ClusterFile, seen: &FleetState) -> Self {
+        let has_key = |backup: &&Backup| backup.missing_files().all(|(field, _)| field != "key");
+        self.other_key = file.backup.as_ref().filter(has_key).and_then(|backup| other_key(backup, seen));
+        self
+    }
+
+    /// Fails if a step needs a secret file of `backup` that this machine lacks. The plan can still be applied elsewhere.
+    pub(crate) fn require_backup_files(&self, file: &ClusterFile) -> Result<(), FleetError> {
         let hosts: Vec<&str> = self.scheduling_hosts().collect();
-        if !hosts.is_empty() {
-            let is_new = self.member.is_none() && !file.names_cluster();
-            backup.require_files(&format!("scheduling backups on {}", hosts.join(", ")), is_new)?;
-        }
-        self.notes.extend(backup.missing_files().map(|(field, path)| Note {
-            host: None,
-            field: format!("backup.{field}"),
-            message: format!("is not compared, because {} does not exist; the nodes keep what they have", path.display()),
-            help: "only changes of the backups, new control-plane nodes and restores need this file; get it then from whoever \
-                   has set up the backups"
-                .into(),
-        is_advice: true,
-}));
-        self.other_key = other_key(backup, seen);
-        Ok(self)
+        let Some(backup) = file.backup.as_ref().filter(|_| !hosts.is_empty()) else { return Ok(()) };
+        let is_new = self.member.is_none() && !file.names_cluster();
+        backup.require_files(&format!("scheduling backups on {}", hosts.join(", ")), is_new)
     }
 
     fn scheduling_hosts(&self) -> impl Iterator<Item = &str> {
@@ -114,7 +104,7 @@ hosts: [{name: cp1, role: control-plane}, {name: w1}]
     }
 
     /// Completes a plan with one step, for a running cluster whose control-plane node reports these changes.
-    fn planned(file: &ClusterFile, step: Step, backups: &[Altered]) -> Result<Plan, FleetError> {
+    fn planned(file: &ClusterFile, step: Step, backups: &[Altered]) -> Plan {
         let facts = HostFacts { is_control_plane: true, ..HostFacts::default() };
         let features = FeatureChanges { backups: backups.to_vec(), ..FeatureChanges::default() };
         let seen = FleetState {
@@ -122,7 +112,9 @@ hosts: [{name: cp1, role: control-plane}, {name: w1}]
             features: [("cp1".into(), features)].into(),
             ..FleetState::default()
         };
-        Plan { steps: vec![step], member: Some("cp1".into()), ..Plan::default() }.mind_backup_key(file, &seen)
+        Plan { steps: vec![step], member: Some("cp1".into()), ..Plan::default() }
+            .mind_uncompared(file, &seen)
+            .mind_backup_key(file, &seen)
     }
 
     fn schedule() -> Step {
@@ -136,7 +128,8 @@ hosts: [{name: cp1, role: control-plane}, {name: w1}]
     #[test]
     fn a_worker_joins_without_the_secret_files_and_the_plan_says_what_it_has_not_compared() {
         let file = without_secrets();
-        let plan = planned(&file, Step::new("w1", Action::Join), &[]).unwrap();
+        let plan = planned(&file, Step::new("w1", Action::Join), &[]);
+        plan.require_backup_files(&file).unwrap();
         let fields: Vec<&str> = plan.notes.iter().map(|note| note.field.as_str()).collect();
         assert_eq!(fields, ["backup.key", "backup.credentials"]);
         assert_eq!(plan.key_change(), None);
@@ -146,21 +139,19 @@ hosts: [{name: cp1, role: control-plane}, {name: w1}]
     #[test]
     fn a_step_that_needs_the_key_is_refused_and_only_a_new_cluster_is_advised_to_make_one() {
         let file = without_secrets();
-        let refused = Diagnostic::of(&planned(&file, schedule(), &[]).unwrap_err());
+        let refused =
+            Diagnostic::of(&planned(&file, schedule(), &[]).require_backup_files(&file).unwrap_err());
         assert_eq!((refused.code.0, refused.exit_status, refused.faults.len()), ("cluster.file", 3, 2));
         assert!(refused.help.is_some_and(|help| help.contains("Do not make a new key")));
         let first = Plan { steps: vec![schedule()], ..Plan::default() };
-        let refused = first.mind_backup_key(&file, &FleetState::default()).unwrap_err();
+        let refused = first.require_backup_files(&file).unwrap_err();
         assert!(refused.help().is_some_and(|help| help.contains("age-keygen")));
     }
 
     #[test]
     fn another_key_is_in_the_plan_with_its_consequences() {
         let message = |changes: &[Altered]| {
-            planned(&with_secrets(), schedule(), changes)
-                .unwrap()
-                .key_change()
-                .map(|note| note.message.clone())
+            planned(&with_secrets(), schedule(), changes).key_change().map(|note| note.message.clone())
         };
         let changed = message(&altered(KEY, Some("old"))).unwrap();
         assert!(changed.contains("have the key old, and backup.key has the key new"), "{changed}");

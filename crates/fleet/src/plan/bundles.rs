@@ -21,6 +21,7 @@ impl Plan {
                 file.kubernetes_version
             );
             let note = Note::new(None, "bundle", format!("{consequence}: {reason}"), help);
+            self.uncompared.push(format!("bundle {}", note.message));
             self.notes.push(if bundle.is_missing && !is_needed { note.advice() } else { note });
         }
         self

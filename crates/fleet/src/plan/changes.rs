@@ -205,7 +205,7 @@ impl Consequences {
         this
     }
 
-    fn bundle_file(&mut self, bundle: &Bundle, version: &str) {
+    pub(super) fn bundle_file(&mut self, bundle: &Bundle, version: &str) {
         if let Some(contents) = bundle.contents.as_ref().ok().filter(|it| it.version != version) {
             let message = format!(
                 "is not installed: {} has Kubernetes {}, not {version}",

@@ -11,12 +11,13 @@ use crate::file::{ClusterFile, Encryption, HostSpec};
 use crate::observed::drift::Kind;
 
 impl Consequences {
-    /// For a host that becomes a node. `init` and `join` harden it, and start its local backups, themselves.
+    /// For a host that becomes a node. `init` and `join` harden it, and start its local backups, themselves. The steps are the same
+    /// in a checkout that lacks the secrets.
     pub(super) fn of_newcomer(file: &ClusterFile, host: &HostSpec) -> Self {
         let wanted = file.features(host);
         let actions = [
-            (wanted.http_proxy.is_some(), Action::SetHttpProxy),
-            (wanted.registries.is_some(), Action::SetRegistries),
+            (file.http_proxy.is_some(), Action::SetHttpProxy),
+            (file.registries.is_some(), Action::SetRegistries),
             (wanted.files.is_some(), Action::PlaceFiles),
             (wanted.backups.is_some(), Action::ScheduleBackups),
             (wanted.local_backups == Some(false), Action::StopLocalBackups),

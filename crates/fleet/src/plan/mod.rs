@@ -19,6 +19,7 @@ mod remnant;
 mod runtime;
 mod step;
 mod teardown;
+mod uncompared;
 mod versions;
 mod view;
 
@@ -102,6 +103,9 @@ pub struct Plan {
     /// Other changes in the file that are not applied.
     #[serde(default)]
     pub notes: Vec<Note>,
+    /// A sentence for each thing that could not be compared with the hosts.
+    #[serde(skip)]
+    pub uncompared: Vec<String>,
     /// What is on, unfinished or at odds on each node, by host.
     #[serde(skip)]
     pub situations: BTreeMap<String, Summary>,
@@ -398,11 +402,16 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         edits: seen.edits.clone(),
         fixed: seen.settings.fixed.clone(),
         notes,
+        uncompared: Vec::new(),
         situations: seen.situations.clone(),
         remembered,
         hosts: seen.hosts.iter().map(|(name, (found, _))| Basis::of(name, found)).collect(),
     };
-    plan.mind_bundles(file, seen).mind_backups(file, seen).mind_backup_key(file, seen)
+    Ok(plan
+        .mind_bundles(file, seen)
+        .mind_backups(file, seen)
+        .mind_uncompared(file, seen)
+        .mind_backup_key(file, seen))
 }
 
 /// Lets a worker node be the first to get a change, because its failure costs no etcd member. The steps are sorted.

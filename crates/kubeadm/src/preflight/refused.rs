@@ -86,6 +86,11 @@ pub fn checks_of_node(registration: &NodeRegistration, version: &KubernetesVersi
     as_checks(of_node(registration, version.minor))
 }
 
+/// One check for each argument from a patch that a component of this minor version would reject.
+pub fn checks_of_patch(program: &'static str, arguments: &[Arg], minor: u64) -> Vec<Check> {
+    as_checks(arguments_of(program, "the patch", arguments, minor))
+}
+
 fn as_checks(found: Vec<Refused>) -> Vec<Check> {
     found.into_iter().map(|refused| Check::Extra(Extra::Refused(refused))).collect()
 }

@@ -253,6 +253,8 @@ names! {
     EXCEPT: [String] = "except",
     HOSTS: [String] = "hosts",
     SERIAL: bool = "serial",
+    EXIT_CODE: bool = "exit-code",
+    OFFLINE: bool = "offline",
     IGNORE_PREFLIGHT_ERRORS: [String] = "ignore-preflight-errors",
     MIRROR: [String] = "mirror",
     ONLY: [String] = "only",

@@ -11,6 +11,7 @@ mod init;
 mod kubeconfig;
 mod left_out;
 mod machines;
+mod offline;
 mod operator;
 mod patch;
 pub(super) mod plan;
@@ -135,6 +136,9 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
         )
     ) {
         warn(command, found.read_features(path, command.context.host).map_err(|e| Failure::of(&e))?);
+        if !matches!(command.invocation.task, Task::Cluster(Cluster::Plan)) {
+            found.require_secrets_of_hosts(path).map_err(|e| Failure::of(&e))?;
+        }
         require_backup_files(command, &found)?;
     }
     if matches!(

@@ -4,20 +4,21 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DriftDecision, Edit, begin, edits, judge, settle};
+use super::{DriftDecision, Edit, begin, edits, has_baseline, judge, settle};
 use crate::protocol::{Agent, Refusal, Request};
 
-/// Lists what others have changed on the host since its baseline was recorded.
+/// Lists what others have changed on the host since its baseline was recorded. The answer is `None` if it has no baseline.
 #[derive(Serialize, Deserialize)]
 pub struct ListDrift;
 
 impl Request for ListDrift {
-    type Answer = Vec<Edit>;
+    type Answer = Option<Vec<Edit>>;
     const NAME: &str = "edits";
     const DOING: &str = "looking for changes of others";
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
-        Ok(edits(agent.context).await?)
+        let found = edits(agent.context).await?;
+        Ok(has_baseline(agent.context).then_some(found))
     }
 }
 

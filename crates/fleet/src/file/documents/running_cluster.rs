@@ -5,14 +5,13 @@
 use std::path::Path;
 
 use cluster::api::version::KubernetesVersion;
-use cluster::release::Release;
 use host::Observe;
 use host::diagnostic::{Explain, Fault};
 use lifecycle::settings::own_settings::Altered;
 use lifecycle::settings::shared_settings::SettingChanges;
 use serde_json::json;
 
-use super::{interpret, node, refuse};
+use super::{interpret, node, refuse, release_of};
 use crate::FleetError;
 use crate::file::{ClusterFile, HostSpec};
 
@@ -87,15 +86,12 @@ impl ClusterFile {
         let all = Vec::from_iter(parsed.iter().map(|document| document.root.to_json()));
         let stored = all.iter().find_map(|document| document["kubernetesVersion"].as_str());
         let (Some(stored), Some(first)) = (stored, parsed.first()) else { return Vec::new() };
-        let release = |version: &str| {
-            version.parse().map_or(Release::newest(), |it: KubernetesVersion| Release::nearest(it.minor))
-        };
         let documents = self.documents(path, &node(&json!({ "kubeadm": all }), first.root.span));
-        match interpret(&documents, stored, release(stored)) {
+        match interpret(&documents, stored, release_of(stored)) {
             Ok(mut config) => {
                 let version = version.unwrap_or(stored);
                 (config.cluster.kubernetes_version, config.cluster.release) =
-                    (version.into(), release(version));
+                    (version.into(), release_of(version));
                 self.objections_to(&config, host)
             }
             Err(error) => error.faults().into_iter().map(|fault| fault.message).collect(),
@@ -105,6 +101,7 @@ impl ClusterFile {
 
 #[cfg(test)]
 mod tests {
+    use cluster::release::Release;
     use kubeadm::testbed::fake_host::FakeHost;
 
     use super::*;

@@ -43,6 +43,9 @@ impl<O: Operator> Convergence<'_, O> {
         if plan.steps.iter().any(|step| step.action == Action::ConfigureCluster) {
             file.check_new_settings(self.path)?;
         }
+        if plan.steps.iter().any(|step| step.action == Action::Patch || step.action.creates_node()) {
+            file.check_patched_arguments(self.path, self.context.host)?;
+        }
         file.check_changes(self.path, &seen.settings, self.context.host)?;
         let hosts = file.hosts_by_name();
         for node in &seen.nodes {

@@ -154,6 +154,7 @@ impl<O: Operator> Convergence<'_, O> {
     /// A plan that is certain to be blocked is shown before it is refused.
     fn show_plan(&self, fleet: &Fleet<'_>, plan: &Plan, scope: &Scope) -> Result<O::Story, FleetError> {
         let story = self.operator.show(fleet.file, plan, scope.traits().purpose);
+        plan.require_backup_files(fleet.file)?;
         plan.require_no_obstacle(fleet.file)?;
         plan.drains.require_unblocked(&fleet.file.drain)?;
         Ok(story)

@@ -377,7 +377,7 @@ impl Restore<'_> {
 
 /// Points a worker's kubelet to the endpoint. The change is this run's, so it must not count as drift.
 fn follow_endpoint(site: Site<'_>, endpoint: &str) -> Result<(), FleetError> {
-    let earlier = BTreeSet::from_iter(site.connection.query(&ListDrift)?);
+    let earlier = BTreeSet::from_iter(site.connection.query(&ListDrift)?.unwrap_or_default());
     site.connection.query(&RecordRunStart { earlier: earlier.clone() })?;
     site.operate(&["endpoint", "set", endpoint], &[])?;
     site.connection.query(&RecordBaseline { earlier })

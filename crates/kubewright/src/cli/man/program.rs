@@ -34,5 +34,6 @@ pub fn exit_statuses(called_as: CalledAs) -> &'static [(&'static str, &'static s
         ("8", "A timeout expired."),
         ("9", "Nothing is wrong, but something is still to be done."),
         ("10", "Some hosts are done, and the others are named."),
+        ("11", "'cluster plan --exit-code' has found changes or drift."),
     ]
 }

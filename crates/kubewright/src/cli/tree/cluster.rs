@@ -76,15 +76,33 @@ const EXAMPLE: Command =
     Command::run(Task::Cluster(Cluster::Example), "example", "Print a file to begin with", &[])
         .example("  {program} cluster example >cluster.yaml");
 
-const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan [file]", "Show what would be done on which host", &[PRINT])
+const PLAN_MODES: &[Flag] = &[
+    Flag::switch(
+        "exit-code",
+        "Exit with status 11 if there are changes or drift, and with 9 if something could not be compared.",
+    ),
+    Flag::switch(
+        "offline",
+        "Only check the file and the files that it names. Needs no hosts and no secrets.",
+    ),
+];
+
+const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan [file]", "Show what would be done on which host", &[PLAN_MODES, PRINT])
     .takes(Positionals::AtMost(1))
-    .long("Connects to all hosts, and compares them with the file. Changes nothing but the Kubewright binary on each. Names what\nthe drains would lose, and fails if one of them is certain to be blocked.")
+    .long(r#"Connects to all hosts, and compares them with the file. Changes nothing but the Kubewright binary on each. Names what
+the drains would lose, and fails if one of them is certain to be blocked.
+
+--offline checks the file as that of a new cluster. It still downloads the manifests and charts that the file names by URL."#)
     .example(
         r#"  {program} cluster plan
 
   # Have somebody look at the plan, and do just that
   {program} cluster plan -o json >plan.json
-  {program} cluster apply --plan plan.json"#,
+  {program} cluster apply --plan plan.json
+
+  # In CI: check a pull request, and look for drift
+  {program} cluster plan --offline
+  {program} cluster plan --exit-code"#,
     );
 
 const TAKE_OVER_BACKUPS: Flag = Flag {
@@ -121,6 +139,7 @@ const DRIFT: Command = Command::run(
 .long(
     r#"Each node remembers its settings at the end of 'cluster apply': files of kubelet, container runtime and static Pods, parameters of the
 kernel, and objects in kube-system. This command shows what others have changed since, with the old and the new value.
+It also lists what 'cluster apply' would change, such as a removed label. To fail a CI job on either, use 'cluster plan --exit-code'.
 
 --revert keeps copies of what it replaces on the hosts, in /var/lib/kubewright/set-aside. Changes that have secrets in them, or say where
 data, keys and servers are, stay, and so do new files. To remove a new static Pod, or another new file that no component may need, name it

@@ -1,19 +1,23 @@
 //! `cluster drift`: shows what others have changed on nodes, and accepts, reverts or ignores it.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use fleet::FleetError;
 use fleet::connection::hosts::Fleet;
+use fleet::file::ClusterFile;
 use fleet::observed::{Edited, FleetState};
-use fleet::plan::is_lost_with_upgrades;
-use host::Code;
+use fleet::plan::{Plan, is_lost_with_upgrades};
+use host::{Code, ShellWord};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use lifecycle::drift::{DriftDecision, Edit};
 
 use super::operator::convergence;
-use super::plan::{HELP_TO_KEEP, edited, edits};
-use super::{Command, Failure, confirm, connect, file, holder, left_out, refuse_empty};
+use super::plan::{HELP_TO_KEEP, edited, edits, steps_field, unapplied};
+use super::{
+    Command, Failure, confirm, connect, file, holder, impact, left_out, read_manifests, refuse_empty,
+};
 use crate::cli::names;
 use crate::commands::format::format;
 use crate::render::document::Document;
@@ -33,22 +37,22 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let only = command.invocation.flags.list(names::ONLY);
     refuse_empty(command, names::ONLY, only.is_empty())?;
     let (path, file) = file(command)?;
-    let (fleet, seen, mut plan) = convergence(command, &path, None).compare(connect(command, &file)?)?;
+    let mut whole = file.clone();
+    let (fleet, seen, mut plan) = compare(command, &path, &file, &mut whole)?;
     keep_only(&mut plan.edits, &only)?;
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
     let document = Document::own_kind(
         "ClusterDrift",
-        [("hosts", Document::List(plan.edits.iter().map(edited).collect())), left_out::field(&plan.left_out)],
+        [
+            ("hosts", Document::List(plan.edits.iter().map(edited).collect())),
+            steps_field(&plan),
+            ("unapplied", Document::texts(unapplied(&plan))),
+            ("uncompared", Document::texts(&plan.uncompared)),
+            left_out::field(&plan.left_out),
+        ],
     );
     let rendered = format.render(&[document]).map_err(|e| Failure::of(&e))?;
-    let text = match plan.edits.as_slice() {
-        [] if !plan.left_out.is_empty() => {
-            "Nobody has changed settings of the nodes that were reached.\n".to_owned()
-        }
-        [] => "Nobody has changed settings of nodes since the last run.\n".to_owned(),
-        all => edits(all, width),
-    };
-    render::print(&rendered.unwrap_or_else(|| text + &left_out::note(&plan.left_out)));
+    render::print(&rendered.unwrap_or_else(|| text(&path, &plan, width)));
     let Some(choice) = choice else { return left_out::require_none(&plan.left_out) };
     let note = match choice {
         Choice::Accept => passing(&plan.edits, width),
@@ -72,9 +76,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
             if !note.is_empty() {
                 command.remaining.add("the changes that the note names are not undone");
             }
-            match (only.is_empty(), note.is_empty()) {
+            match (only.is_empty() && !differs_from_file(&plan), note.is_empty()) {
                 (true, true) => "All changes are undone.\n".into(),
-                (false, true) => "The listed changes are undone.\n".into(),
+                (false, true) => "The listed manual edits are undone.\n".into(),
                 (_, false) => "The other listed changes are undone.\n".into(),
             }
         }
@@ -90,6 +94,75 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     };
     render::print(&done);
     left_out::require_none(&plan.left_out)
+}
+
+/// Compares the hosts with the file as `cluster plan` does. `whole` is a copy of the file, and gets all that the file names. If that
+/// cannot be read or compared, manual edits can still be listed and reverted.
+fn compare<'f>(
+    command: &Command<'_>,
+    path: &Path,
+    file: &'f ClusterFile,
+    whole: &'f mut ClusterFile,
+) -> Result<(Fleet<'f>, FleetState, Plan), Failure> {
+    let convergence = convergence(command, path, None);
+    let read = whole.read_features(path, command.context.host).map_err(Failure::from);
+    let failure = match read.and_then(|_| read_manifests(command, path, whole)) {
+        Ok(()) => {
+            let arrival = connect(command, whole)?;
+            let (moves, has_reached_all) = (arrival.moves(), arrival.errors.is_empty());
+            match convergence.compare(arrival).and_then(|found| Ok((found, moves?))) {
+                Ok(((fleet, seen, mut plan), moves)) => {
+                    plan.steps.extend(moves.into_iter().flat_map(|moves| moves.plan().steps));
+                    return Ok((fleet, seen, plan));
+                }
+                Err(error @ (FleetError::File { .. } | FleetError::Manifests { .. })) => error.into(),
+                Err(error) if has_reached_all => error.into(),
+                // A second attempt would wait for the same unreachable hosts.
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Err(failure) => failure,
+    };
+    let (fleet, seen, Plan { edits, left_out, mut uncompared, .. }) =
+        convergence.compare(connect(command, file)?)?;
+    let reason = failure.diagnostic.one_line();
+    uncompared.push(format!(
+        "the file is not compared: {reason}; see: kubewright cluster plan {}",
+        ShellWord::of(path)
+    ));
+    Ok((fleet, seen, Plan { edits, left_out, uncompared, ..Plan::default() }))
+}
+
+fn differs_from_file(plan: &Plan) -> bool {
+    !plan.steps.is_empty() || unapplied(plan).next().is_some()
+}
+
+/// Formats the manual edits, the other differences from the file, and what was not compared.
+fn text(path: &Path, plan: &Plan, width: usize) -> String {
+    let indented = |sentence: &str| format!("  {}\n", table::cell(sentence));
+    let mut text = edits(&plan.edits, width);
+    if differs_from_file(plan) {
+        text.push_str(if text.is_empty() {
+            "The cluster differs from the file:\n"
+        } else {
+            "\nThe cluster also differs from the file:\n"
+        });
+        text.extend(impact::steps(plan, width).lines().map(|line| format!("  {line}\n")));
+        text.extend(unapplied(plan).map(|sentence| indented(&sentence)));
+        let file = ShellWord::of(path);
+        text.push_str(&format!(
+            "  help: --accept and --revert leave these differences; run: kubewright cluster apply {file}\n"
+        ));
+    } else if text.is_empty() && plan.left_out.is_empty() && plan.uncompared.is_empty() {
+        text.push_str("Nobody has changed settings of nodes since the last run.\n");
+    } else if text.is_empty() {
+        text.push_str("Nobody has changed the settings that could be compared.\n");
+    }
+    if !plan.uncompared.is_empty() {
+        text.push_str("\nnote: not everything was compared\n");
+        text.extend(plan.uncompared.iter().map(|sentence| indented(sentence)));
+    }
+    text + &left_out::note(&plan.left_out)
 }
 
 /// Keeps only the changes to these files and objects. An empty list keeps all.
@@ -247,6 +320,20 @@ mod tests {
         assert_eq!(places("cp1"), ["/a=1", "ConfigMap kube-proxy=1"]);
         assert_eq!(places("cp2"), ["/a=2", "ConfigMap kube-proxy=1"]);
         assert_eq!(places("cp3"), ["ConfigMap kube-proxy=1"]);
+    }
+
+    #[test]
+    fn only_a_complete_comparison_without_steps_says_that_nothing_has_changed() {
+        use fleet::plan::{Action, Step};
+        let said = |plan| text(Path::new("c"), &plan, 2);
+        assert_eq!(said(Plan::default()), "Nobody has changed settings of nodes since the last run.\n");
+        let with_step = said(Plan { steps: vec![Step::new("w1", Action::StartUnits)], ..Plan::default() });
+        assert!(with_step.starts_with("The cluster differs from the file:\n  w1  "), "{with_step}");
+        let partial = said(Plan { uncompared: vec!["a is missing".into()], ..Plan::default() });
+        assert!(
+            partial.contains("that could be compared") && partial.ends_with("  a is missing\n"),
+            "{partial}"
+        );
     }
 
     #[test]

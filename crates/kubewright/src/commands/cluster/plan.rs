@@ -1,9 +1,13 @@
 //! `cluster plan`: what would be done on which host.
 
+use std::path::Path;
+
 use fleet::file::ClusterFile;
 use fleet::observed::drift::Difference;
 use fleet::observed::{Edited, Note};
 use fleet::plan::{Action, Basis, Foreign, Plan, Step};
+use host::diagnostic::ExitStatus;
+use host::{Code, ShellWord};
 use kubeadm::situation::Summary;
 use lifecycle::drift::Edit;
 use lifecycle::maintenance::runtime_upgrade::{CHANGES_OF_CONTAINERD_2, leaves_containerd_1};
@@ -11,7 +15,8 @@ use lifecycle::settings::KnownNode;
 
 use super::operator::convergence;
 use super::status::verdicts;
-use super::{Command, Failure, drains, file, impact, left_out};
+use super::{Command, Failure, drains, file, impact, left_out, offline};
+use crate::cli::names;
 use crate::commands::format::format;
 use crate::render::document::Document;
 use crate::render::{self, table};
@@ -31,6 +36,10 @@ pub(super) const KIND: &str = "ClusterPlan";
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
+    let flags = &command.invocation.flags;
+    if flags.bool(names::OFFLINE) {
+        return offline::run(command);
+    }
     let (path, file) = file(command)?;
     let (stage, plan) = convergence(command, &path, None).first_plan(&file)?;
     let rendered = format.render(&[document(&plan)]).map_err(|e| Failure::of(&e))?;
@@ -38,7 +47,38 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     leave_unapplied(command, &plan);
     plan.require_no_obstacle(&stage)?;
     plan.drains.require_unblocked(&stage.drain)?;
-    left_out::require_none(&plan.left_out)
+    left_out::require_none(&plan.left_out)?;
+    if flags.bool(names::EXIT_CODE) {
+        require_no_difference(&path, &plan)?;
+        not_known_to_match(&plan).for_each(|sentence| command.remaining.add(sentence));
+    }
+    Ok(())
+}
+
+/// Fails with the status of `--exit-code` if `apply` has something to do, or `drift` something to list.
+fn require_no_difference(path: &Path, plan: &Plan) -> Result<(), Failure> {
+    let file = ShellWord::of(path);
+    let (what, help) = match (plan.steps.is_empty(), plan.edits.is_empty()) {
+        (true, true) => return Ok(()),
+        (true, false) => (
+            "nodes have manual edits",
+            format!("accept them, or revert them: kubewright cluster drift {file} --revert"),
+        ),
+        (false, _) => (
+            "the plan has changes",
+            format!("correct the file, or apply it: kubewright cluster apply {file}"),
+        ),
+    };
+    let message = format!("the cluster differs from {}: {what}", path.display());
+    Err(Failure::plain(Code("cluster.differs"), message, Some(help)).with_status(ExitStatus::Differs))
+}
+
+/// What was not compared, and the unfinished operations of nodes.
+fn not_known_to_match(plan: &Plan) -> impl Iterator<Item = String> {
+    let unfinished = plan.situations.iter().flat_map(|(host, summary)| {
+        summary.unfinished.iter().map(move |remark| format!("{host}: {}", remark.message))
+    });
+    plan.uncompared.iter().cloned().chain(unfinished)
 }
 
 /// Counts the changes of the file that the plan cannot make as remaining work. Only the last stage of an upgrade has the whole file.
@@ -48,7 +88,8 @@ pub(super) fn leave_unapplied(command: &Command<'_>, plan: &Plan) {
     }
 }
 
-fn unapplied(plan: &Plan) -> impl Iterator<Item = String> {
+/// A sentence for each change of the file that the plan cannot make.
+pub(super) fn unapplied(plan: &Plan) -> impl Iterator<Item = String> {
     let sentence = |Note { host, field, message, .. }: &Note| {
         format!("{}{field} {message}", host.as_ref().map(|host| format!("{host}: ")).unwrap_or_default())
     };
@@ -61,7 +102,8 @@ fn fixed_setting(Edit { place, field, from, to }: &Edit) -> String {
     format!("{place}.{} stays {from}, not {to}", field.as_deref().unwrap_or_default())
 }
 
-fn document(plan: &Plan) -> Document {
+/// The steps as a field of a document.
+pub(super) fn steps_field(plan: &Plan) -> (&'static str, Document) {
     let step = |step: &Step| {
         let mut fields = vec![
             ("host", Document::text(&step.host)),
@@ -73,12 +115,11 @@ fn document(plan: &Plan) -> Document {
         fields.extend(impact::fields(plan, step));
         Document::Object(fields)
     };
-    let foreign = |foreign: &Foreign| {
-        Document::Object(vec![
-            ("host", Document::text(&foreign.host)),
-            ("names", Document::texts(&foreign.names)),
-        ])
-    };
+    ("steps", Document::List(plan.steps.iter().map(step).collect()))
+}
+
+/// The notes as a field of a document.
+pub(super) fn notes_field(plan: &Plan) -> (&'static str, Document) {
     let note = |note: &Note| {
         Document::Object(vec![
             ("host", note.host.as_ref().map_or(Document::Null, Document::text)),
@@ -88,13 +129,23 @@ fn document(plan: &Plan) -> Document {
             ("isAdvice", Document::Bool(note.is_advice)),
         ])
     };
+    ("notes", Document::List(plan.notes.iter().chain(plan.key_change()).map(note).collect()))
+}
+
+fn document(plan: &Plan) -> Document {
+    let foreign = |foreign: &Foreign| {
+        Document::Object(vec![
+            ("host", Document::text(&foreign.host)),
+            ("names", Document::texts(&foreign.names)),
+        ])
+    };
     let host = |host: &Basis| {
         Document::Object(vec![("name", Document::text(&host.name)), ("state", Document::text(&host.state))])
     };
     Document::own_kind(
         KIND,
         [
-            ("steps", Document::List(plan.steps.iter().map(step).collect())),
+            steps_field(plan),
             ("then", Document::texts(&plan.then)),
             left_out::field(&plan.left_out),
             ("unlisted", Document::texts(&plan.unlisted)),
@@ -102,7 +153,8 @@ fn document(plan: &Plan) -> Document {
             ("edits", Document::List(plan.edits.iter().map(edited).collect())),
             ("overwritten", Document::List(plan.overwritten().iter().map(edited).collect())),
             ("fixed", Document::List(plan.fixed.iter().map(edit).collect())),
-            ("notes", Document::List(plan.notes.iter().chain(plan.key_change()).map(note).collect())),
+            notes_field(plan),
+            ("uncompared", Document::texts(&plan.uncompared)),
             ("situations", Document::List(plan.situations.iter().map(situation).collect())),
             ("verdicts", verdicts::document(&plan.verdicts)),
             ("drains", drains::document(&plan.drains)),
@@ -316,8 +368,6 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
 
     #[test]
@@ -334,6 +384,15 @@ mod tests {
             text.contains("  w2  machine id 4f1d, in the cluster since 2026-11-20T12:00:00Z\n"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn steps_and_manual_edits_are_differences_and_other_nodes_are_none() {
+        let status =
+            |plan| require_no_difference(Path::new("c"), &plan).err().map(|it| it.diagnostic.exit_status);
+        assert_eq!(status(Plan { unlisted: vec!["w2".into()], ..Plan::default() }), None);
+        assert_eq!(status(Plan { steps: vec![Step::new("w1", Action::Join)], ..Plan::default() }), Some(11));
+        assert_eq!(status(Plan { edits: vec![Edited::default()], ..Plan::default() }), Some(11));
     }
 
     #[test]

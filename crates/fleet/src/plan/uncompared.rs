@@ -1,0 +1,42 @@
+//! Names what a plan could not compare, so that a plan without steps is not taken for proof that nothing differs.
+
+use super::changes::Consequences;
+use super::{FleetState, Note, Plan};
+use crate::file::ClusterFile;
+
+const HELP_FOR_SECRET: &str = "correct its name, or get it from where you keep secrets; a plan can be saved without it, and applied where it exists";
+
+impl Plan {
+    /// Notes the secret files that this machine lacks, and the nodes without a baseline.
+    pub(super) fn mind_uncompared(mut self, file: &ClusterFile, seen: &FleetState) -> Self {
+        for (field, path) in file.missing_secrets() {
+            let message = format!("is not compared, because {} does not exist", path.display());
+            self.uncompared.push(format!("{field} {message}"));
+            self.notes.push(Note::new(None, &field, message, HELP_FOR_SECRET).advice());
+        }
+        if !seen.without_baseline.is_empty() {
+            self.uncompared.push(format!(
+                "manual edits on {} are not detected, because no baseline is recorded there; to record one: kubewright cluster drift FILE --accept",
+                seen.without_baseline.join(", ")
+            ));
+        }
+        self
+    }
+
+    /// A plan without steps, whose notes name the missing secrets, and the bundles that are missing or unusable.
+    pub(crate) fn without_hosts(file: &ClusterFile) -> Self {
+        let (mut found, seen) = (Consequences::default(), FleetState::default());
+        file.bundle.0.iter().for_each(|bundle| found.bundle_file(bundle, &file.kubernetes_version));
+        for bundle in &file.upgrade_through {
+            let Err(reason) = &bundle.contents else { continue };
+            let note = Note::new(
+                None,
+                "upgradeThrough",
+                format!("is not checked: {reason}"),
+                "correct its name, or create it",
+            );
+            found.notes.push(if bundle.is_missing { note.advice() } else { note });
+        }
+        Self { notes: found.notes, ..Self::default() }.mind_bundles(file, &seen).mind_uncompared(file, &seen)
+    }
+}
