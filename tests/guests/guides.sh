@@ -19,6 +19,20 @@ follow() {
 # meet MACHINE...: learns their SSH keys.
 meet() { for node; do ssh "$(address "$node")" true; done; }
 
+# job BLOCK...: runs these files of the directory `blocks` as one script, in a fresh copy of `repository` with the artifact plan.json, if there is one.
+# Each file in `store` becomes a variable, as in a CI's store.
+job() {
+    rm -rf checkout; cp -al repository checkout; [ ! -e plan.json ] || cp plan.json checkout; (cd blocks; cat "$@") >job.sh
+    (for file in store/*; do export "${file#*/}=$(<"$file")"; done; cd checkout; env -u KUBECONFIG sh -e ../job.sh </dev/null)
+}
+# Test machines have no SOPS. This stand-in takes the same words, and only encodes the file.
+imitate_sops() {
+    install /dev/stdin /usr/local/bin/sops <<'END'
+#!/bin/bash -eu
+case $1 in encrypt) base64 "${!#}" ;; decrypt) : "$SOPS_AGE_KEY"; base64 -d "$2" ;; *) exit 1 ;; esac
+END
+}
+
 # Lets no timer send a backup or run a drill between the steps.
 halt_timers() { halt_timer drill; halt_timer; }
 
