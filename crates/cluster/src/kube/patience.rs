@@ -10,8 +10,9 @@ use super::{ApiError, Client, Deadline, Poll};
 
 /// A wait is reported once it has taken this long, and a new cause at most this often.
 const FIRST_REPORT_DELAY: Duration = Duration::from_secs(3);
-/// An unchanged cause is reported again at this interval, so that the program does not seem to hang.
-const REPEAT_REPORT_INTERVAL: Duration = Duration::from_secs(60);
+/// An unchanged cause is reported again, so that the program does not seem to hang. The interval grows between these bounds.
+const SHORTEST_REPEAT_INTERVAL: Duration = Duration::from_secs(20);
+const LONGEST_REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 /// The interval at which kubeadm retries and logs a failure.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -96,7 +97,9 @@ impl<'a> Patience<'a> {
         let (since, quiet) = match &self.told {
             None => (self.begin, FIRST_REPORT_DELAY),
             Some((at, told)) if *told != self.cause => (*at, FIRST_REPORT_DELAY),
-            Some((at, _)) => (*at, REPEAT_REPORT_INTERVAL),
+            Some((at, _)) => {
+                (*at, at.duration_since(self.begin).clamp(SHORTEST_REPEAT_INTERVAL, LONGEST_REPEAT_INTERVAL))
+            }
         };
         quiet.saturating_sub(since.elapsed())
     }

@@ -8,6 +8,7 @@ use std::time::Instant;
 use serde_json::Value;
 
 use super::output::{has_status, print, show_status};
+use super::waits::Waits;
 
 /// At most this many hosts have a status line. The others are only counted.
 const LINES: usize = 16;
@@ -37,6 +38,7 @@ struct Work {
     action: String,
     /// The phase of the operation, or what it is waiting for.
     detail: String,
+    waits: Waits,
     begin: Instant,
 }
 
@@ -51,7 +53,12 @@ impl HostLines {
     /// Records that a host has begun an action.
     pub fn begun(&self, host: &str, action: &str) {
         self.change(|state| {
-            let work = Work { action: action.into(), detail: String::new(), begin: Instant::now() };
+            let work = Work {
+                action: action.into(),
+                detail: String::new(),
+                waits: Waits::default(),
+                begin: Instant::now(),
+            };
             state.working.insert(host.into(), work);
             if self.is_log { self.line(host, action) } else { String::new() }
         });
@@ -62,7 +69,10 @@ impl HostLines {
         let text = |name: &str| event[name].as_str().unwrap_or_default();
         let (detail, is_lasting) = match text("event") {
             "started" => (text("phase").split('/').next().unwrap_or_default().to_owned(), false),
-            "waiting" => (format!("waiting for {}: {}", text("for"), text("cause")), false),
+            "waiting" => {
+                let Some(description) = self.describe_wait(host, text("for"), text("cause")) else { return };
+                (description, false)
+            }
             "warning" => (format!("warning: {}", text("message").trim_end()), true),
             "item" if text("kind") == "backup" => (text("message").to_owned(), true),
             _ => return,
@@ -77,9 +87,17 @@ impl HostLines {
                 return String::new();
             }
             work.detail.clone_from(&detail);
+            if text("event") == "started" {
+                work.waits = Waits::default();
+            }
             let is_shown = is_lasting || self.is_log;
             if is_shown { self.line(host, &format!("  {detail}")) } else { String::new() }
         });
+    }
+
+    fn describe_wait(&self, host: &str, awaited: &str, cause: &str) -> Option<String> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.working.get_mut(host)?.waits.report(awaited, cause, Instant::now())
     }
 
     /// Prints the outcome of a host's action, and how long the action took.
@@ -114,7 +132,7 @@ impl HostLines {
 
     fn status_lines(&self, state: &State) -> Vec<String> {
         let line = |(host, work): (&String, &Work)| {
-            let Work { action, detail, begin } = work;
+            let Work { action, detail, begin, .. } = work;
             let joint = if detail.is_empty() { "" } else { ": " };
             format!(
                 "{:>4} s  {host:name$}  {action}{joint}{detail}",
@@ -146,10 +164,7 @@ mod tests {
         lines.begun("w1", "join as a worker node");
         lines.event("w1", &json!({ "event": "waiting", "for": "cp1", "cause": "connection\nrefused" }));
         let state = lines.state.lock().unwrap();
-        assert_eq!(
-            lines.status_lines(&state),
-            ["   0 s  w1   join as a worker node: waiting for cp1: connection refused"]
-        );
+        assert_eq!(lines.status_lines(&state), ["   0 s  w1   join as a worker node: waiting for cp1"]);
     }
 
     #[test]

@@ -21,14 +21,18 @@ pub mod size;
 pub mod table;
 pub mod tasks;
 mod upgrade;
+mod waits;
 
 pub use hosts::HostLines;
 pub use json::JsonReporter;
 use std::io::{IsTerminal, stdout};
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
 
 use output::print_as_is;
 pub use output::{lost, prepare_for_secret, print, print_error};
 pub use progress::Progress;
+use waits::Waits;
 
 use kubeadm::context::event::{Event, Notice};
 use kubeadm::{CalledAs, Difference, Reporter};
@@ -39,12 +43,13 @@ pub struct TextReporter {
     verbosity: i32,
     /// Prints the progress messages, on standard output by default.
     print: fn(&str),
+    waits: Mutex<Waits>,
 }
 
 impl TextReporter {
     /// A reporter for the name the program was called by and a verbosity (`-v`).
     pub fn new(called_as: CalledAs, verbosity: i32) -> Self {
-        Self { called_as, verbosity, print }
+        Self { called_as, verbosity, print, waits: Mutex::default() }
     }
 
     /// Sends progress to standard error, for commands that print a result on standard output.
@@ -55,6 +60,7 @@ impl TextReporter {
 
 impl Reporter for TextReporter {
     fn event(&self, event: &Event) {
+        let waits = || self.waits.lock().unwrap_or_else(PoisonError::into_inner);
         match event {
             Event::Notice(notice @ Notice::SystemVerification(_))
                 if self.called_as.does(Difference::UsesOwnWords) && !stdout().is_terminal() =>
@@ -90,9 +96,12 @@ impl Reporter for TextReporter {
             }
             // kubeadm reports a wait only in its log.
             Event::Waiting(wait) if self.called_as.does(Difference::SaysWhatItWaitsFor) => {
-                print_error(&own_voice::waiting(wait))
+                if let Some(text) = waits().report(&wait.awaited, &wait.cause, Instant::now()) {
+                    print_error(&own_voice::waiting(&text, wait.left));
+                }
             }
-            Event::Waiting(_) | Event::Detail { .. } | Event::Phase(_) => {}
+            Event::Phase(_) => *waits() = Waits::default(),
+            Event::Waiting(_) | Event::Detail { .. } => {}
         }
     }
 }

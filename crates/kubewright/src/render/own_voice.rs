@@ -8,7 +8,7 @@ use std::time::Duration;
 use cluster::api::schema::GoDuration;
 use host::Diagnostic;
 use host::diagnostic::ExitStatus;
-use kubeadm::context::event::{Wait, Warning};
+use kubeadm::context::event::Warning;
 use kubeadm::context::finding::{Finding, Severity};
 
 /// Commands that both names have.
@@ -32,10 +32,10 @@ pub fn warning(warning: &Warning) -> String {
     format!("warning: {}\n", commands(warning.message.trim_end()))
 }
 
-/// Formats a wait: what is awaited, why, and the time that is left.
-pub fn waiting(wait: &Wait) -> String {
-    let left = GoDuration::from(Duration::from_secs(wait.left.as_secs()));
-    format!("waiting for {}: {} (gives up in {left})\n", wait.awaited, commands(wait.cause.trim_end()))
+/// Formats the description of a wait, with the time that is left.
+pub fn waiting(description: &str, left: Duration) -> String {
+    let left = GoDuration::from(Duration::from_secs(left.as_secs()));
+    format!("{} (timeout in {left})\n", commands(description))
 }
 
 /// Formats the finding of a preflight check.
@@ -139,12 +139,9 @@ mod tests {
 
     #[test]
     fn a_wait_says_for_whom_and_why_and_how_long() {
-        let wait = Wait {
-            awaited: "192.168.50.1:6443".into(),
-            cause: "connection refused".into(),
-            left: Duration::from_millis(297_400),
-        };
-        assert_eq!(waiting(&wait), "waiting for 192.168.50.1:6443: connection refused (gives up in 4m57s)\n");
+        let line =
+            waiting("waiting for 192.168.50.1:6443: connection refused", Duration::from_millis(297_400));
+        assert_eq!(line, "waiting for 192.168.50.1:6443: connection refused (timeout in 4m57s)\n");
     }
 
     #[test]

@@ -142,7 +142,7 @@ impl<'a> Site<'a> {
         };
         match request().await {
             Err(e) if may_pass(&e) && !self.limit.is_zero() => {
-                self.context.say(format!("Waiting for the API server of {}: {}", self.node, e.cause()));
+                self.context.say(format!("Waiting for the API server of {} to restart.", self.node));
                 Poll::patient().retry_while(Deadline::after(self.limit), may_pass, request).await
             }
             settled => settled,

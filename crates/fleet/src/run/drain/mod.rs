@@ -19,6 +19,8 @@ use crate::connection::{Connection, Site, interrupt};
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// Most Pods leave within this time, so a shorter wait is not reported.
 const QUIET_TIME: Duration = Duration::from_secs(3);
+/// An unchanged wait is reported again at this interval, because the text of its first report has no cause.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(20);
 
 impl Fleet<'_> {
     /// Drains a node as soon as `drain.waitFor` allows it. A timeout names the workers that are `down`. If the drain fails or is
@@ -67,7 +69,7 @@ impl Fleet<'_> {
             }
             other => other,
         };
-        let (begin, mut reported) = (Instant::now(), None);
+        let (begin, mut reported, mut reported_at) = (Instant::now(), None, Instant::now());
         loop {
             interrupt::check()?;
             let wait = match member.query(&request).map_err(undrained)? {
@@ -82,14 +84,13 @@ impl Fleet<'_> {
                     return Ok(());
                 }
             };
-            if let Some((awaited, cause)) =
-                wait.as_ref().filter(|_| wait != reported && begin.elapsed() > QUIET_TIME)
-            {
+            let is_due = wait != reported || reported_at.elapsed() > REPEAT_INTERVAL;
+            if let Some((awaited, cause)) = wait.as_ref().filter(|_| is_due && begin.elapsed() > QUIET_TIME) {
                 let left = request.timeout.saturating_sub(begin.elapsed()).as_secs();
                 (site.event)(
                     &json!({ "event": "waiting", "for": awaited, "cause": cause, "secondsLeft": left }),
                 );
-                reported = wait;
+                (reported, reported_at) = (wait, Instant::now());
             }
             thread::sleep(ROUND_INTERVAL);
             member.confirm()?;

@@ -50,7 +50,7 @@ fn screen(event: &Event) -> String {
         Event::Item(item) => format!("{}\n", item.message),
         Event::Warning(warning) => own_voice::warning(warning),
         Event::Finding(finding) => own_voice::finding(finding),
-        Event::Waiting(wait) => own_voice::waiting(wait),
+        Event::Waiting(wait) => own_voice::waiting(&format!("{}: {}", wait.awaited, wait.cause), wait.left),
         Event::Phase(_) | Event::Detail { .. } => String::new(),
     }
 }
@@ -70,11 +70,10 @@ fn replay(line: &Value) -> String {
             cause: text("cause"),
             remedy: text("help"),
         }),
-        Some("waiting") => own_voice::waiting(&Wait {
-            awaited: text("for").unwrap(),
-            cause: text("cause").unwrap(),
-            left: Duration::from_secs(line["secondsLeft"].as_u64().unwrap()),
-        }),
+        Some("waiting") => own_voice::waiting(
+            &format!("{}: {}", text("for").unwrap(), text("cause").unwrap()),
+            Duration::from_secs(line["secondsLeft"].as_u64().unwrap()),
+        ),
         _ => String::new(),
     }
 }
