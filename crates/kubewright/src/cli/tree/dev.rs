@@ -83,7 +83,7 @@ const LS: Command =
 const EXEC: Command = Command::run(
     Task::Dev(Dev::Exec),
     "exec [cluster/]machine -- command...",
-    "Run a command in a machine",
+    "Run a command in a machine, and exit with its status",
     &[],
 )
 .takes(Positionals::AtLeast(1))

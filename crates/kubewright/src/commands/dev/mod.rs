@@ -11,6 +11,7 @@ mod provider;
 mod up;
 
 use dev::machine::{ClusterName, Lab, LabDirs, Machine, default_state_dir};
+use host::Explain;
 
 use super::{Command, Failure};
 use crate::cli::task::Dev;
@@ -34,7 +35,15 @@ pub fn run(command: &Command<'_>, task: Dev) -> Result<(), Failure> {
         Dev::Down => machines::remove(command),
         Dev::Provider => provider::run(command),
     };
-    done.map_err(|e| Failure::of(&e))
+    done.map_err(|e| failure(&e))
+}
+
+/// A command that has run in a machine passes on its exit status, as with `ssh`, and has printed its own errors.
+fn failure(error: &DevError) -> Failure {
+    let DevError::Ended(status) = error else { return Failure::of(error) };
+    let mut failure = Failure::shown(error.code());
+    failure.diagnostic.exit_status = u8::try_from(*status).unwrap_or(u8::MAX);
+    failure
 }
 
 fn open_lab() -> Result<Lab, DevError> {
@@ -51,4 +60,16 @@ fn cluster_name(command: &Command<'_>) -> Result<ClusterName, DevError> {
 fn find_machine(name: &str) -> Result<Machine, DevError> {
     let (cluster, machine) = name.split_once('/').unwrap_or((DEFAULT_CLUSTER, name));
     Ok(open_lab()?.machine(&cluster.parse()?, &machine.parse()?)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_exit_status_of_a_command_is_passed_on_without_a_message() {
+        let ended = failure(&DevError::Ended(42)).diagnostic;
+        assert_eq!((ended.exit_status, ended.message.as_str()), (42, ""));
+        assert_eq!(failure(&DevError::Usage("no machine".into())).diagnostic.message, "no machine");
+    }
 }
