@@ -17,6 +17,16 @@ pub(super) const FLAGS: [&str; 6] = ["-a", "-p", "-u", "--from-literal", "--user
 /// The words that precede a command where kubelets and container runtimes log a probe.
 pub(super) const COMMANDS: [&str; 5] = ["args", "cmd", "command", "command timed out", "execCommand"];
 
+/// What the system says about a file, after its path and a colon. These words are not the file's content.
+const FILE_ERRORS: [&str; 6] = [
+    "permission denied",
+    "no such file or directory",
+    "operation not permitted",
+    "read-only file system",
+    "is a directory",
+    "input/output error",
+];
+
 /// Redacts everything in a text that may be a secret.
 pub fn text(text: &str) -> String {
     let shown = text.split('\n').map(|line| match said(line) {
@@ -147,6 +157,11 @@ fn value_behind(before: &str, name: &str, line: &str) -> Option<Range<usize>> {
         return None;
     }
     let begin = skip(behind_sign, &BLANKS);
+    let begins_with =
+        |error: &&str| line[begin..].get(..error.len()).is_some_and(|it| it.eq_ignore_ascii_case(error));
+    if name.contains('/') && FILE_ERRORS.iter().any(begins_with) {
+        return None;
+    }
     let opening = skip(begin, &['\\']);
     // Quotes may enclose the value, or the name and the value.
     let inner = line[opening..].chars().next().filter(|sign| QUOTES.contains(sign));
@@ -282,6 +297,8 @@ mod tests {
             "HTTPS_PROXY=bob:hunter2@proxy:3128",
             "--db-pass=hunter2",
             "pwd: hunter2",
+            "/etc/app/db.key: hunter2",
+            "passphrase: permission denied hunter2",
             "passphrase: correct hunter2",
             r#"{"auth": "aHVudGVyMg==hunter2"}"#,
             r#"{"passwords": ["a", "hunter2"], "token": {"a": "hunter2"}}"#,
@@ -333,6 +350,8 @@ mod tests {
             "Secret \"kube-system/x\" not found, a token is needed",
             "rpc /runtime.v1.ImageService/PullImage of /var/lib/containerd/io.containerd.Snapshotter.v1 failed",
             "passwords:\nmode: a",
+            "open /etc/kubernetes/pki/etcd/peer.key: permission denied",
+            r#"{"error":"open /etc/kubernetes/pki/sa.key: no such file or directory"}"#,
             "unknown flag: --token\nFLAG: --pod-cidr=\"\"\n1 << 3",
             "unknown command \"strat\" for \"kubelet\"",
         ] {
