@@ -117,10 +117,18 @@ pub(super) fn later_than(earlier: Option<Timestamp>, now: Timestamp) -> Timestam
         .map_or(now, |next| next.max(now))
 }
 
+/// The words between the target and the command in the warning that no node sends backups.
+const UNSENT_ADVICE: &str = "and no node sends them. Run this on each control-plane node";
+
+/// Whether a node's warning advises scheduling backups by hand. A cluster file with the field `backup` schedules them itself.
+pub fn is_advice_to_schedule(warning: &str) -> bool {
+    warning.contains(UNSENT_ADVICE)
+}
+
 fn warn_if_unsent(context: Context<'_>, situation: &BackupSituation) -> bool {
     let Some(policy) = situation.unsent() else { return false };
     context.tell(Event::warning(format!(
-        "the cluster wants backups in {}, and no node sends them. Run this on each control-plane node: {}",
+        "the cluster wants backups in {}, {UNSENT_ADVICE}: {}",
         policy.to,
         policy.schedule_command()
     )));

@@ -52,7 +52,7 @@ pub use drill::{Drill, drill_backup, drill_file};
 pub use error::BackupError;
 pub use folder::{Copy, Folder};
 pub use inventory::Inventory;
-pub use membership::{RestoreKind, after_join, after_restore};
+pub use membership::{RestoreKind, after_join, after_restore, is_advice_to_schedule};
 pub use observe::{Copies, DataLoss, observe};
 pub use on_node::LocalBackup;
 pub use outbox::WaitingBackup;

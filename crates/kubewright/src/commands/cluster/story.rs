@@ -24,7 +24,7 @@ const SCREEN_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The output of a run, in one of the two formats.
 pub(super) enum Story {
-    Lines { lines: HostLines, begin: Instant, remaining: Remaining },
+    Lines { lines: HostLines, begin: Instant, remaining: Remaining, schedules_backups: bool },
     Events { events: JsonReporter, remaining: Remaining },
 }
 
@@ -36,7 +36,12 @@ impl Story {
             Output::Json => {
                 Self::Events { events: JsonReporter::new(&operation(command.invocation)), remaining }
             }
-            Output::Text => Self::Lines { lines: HostLines::begin(names), begin: Instant::now(), remaining },
+            Output::Text => Self::Lines {
+                lines: HostLines::begin(names),
+                begin: Instant::now(),
+                remaining,
+                schedules_backups: file.backup.is_some(),
+            },
         }
     }
 
@@ -71,7 +76,7 @@ impl Story {
     /// Reports that a run without steps has found nothing to do. Call it after the last check of that run.
     pub(super) fn found_nothing(&self, all_is_well: &str) {
         if let Self::Lines { .. } = self {
-            render::print(&format!("{all_is_well}.\n"));
+            render::print(&format!("No changes. {all_is_well}.\n"));
         }
     }
 
@@ -100,8 +105,13 @@ impl Story {
         }
         let events = match self {
             Self::Events { events, .. } => events,
-            Self::Lines { lines, .. } => {
+            Self::Lines { lines, schedules_backups, .. } => {
                 return match host_event {
+                    HostEvent::Event(event)
+                        if *schedules_backups
+                            && event["message"]
+                                .as_str()
+                                .is_some_and(lifecycle::backup::is_advice_to_schedule) => {}
                     HostEvent::Begun(action) => lines.begun(host, &action.to_string()),
                     HostEvent::Activity(text) => lines.begun(host, text),
                     HostEvent::Event(event) => lines.event(host, event),
