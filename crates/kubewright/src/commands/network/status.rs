@@ -23,6 +23,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     render::print(&rendered.unwrap_or_else(|| text(&report)));
     let Some(obstacle) = report.obstacle() else { return Ok(()) };
     let help = match report.status.plugin {
+        None if !report.traffic.reached.is_empty() => {
+            "a plugin without a DaemonSet is not recognized; test it: kubewright doctor --with-pod"
+        }
         None => "install one: kubewright network apply flannel",
         Some(_) if report.status.obstacle().is_none() => {
             "a firewall may block the tunnel; see: kubewright doctor"
@@ -32,7 +35,11 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         }
         Some(_) => "wait until it works: kubewright network status --wait 5m",
     };
-    let message = format!("Pods cannot reach each other yet: {obstacle}");
+    let message = if report.status.plugin.is_none() && !report.traffic.reached.is_empty() {
+        "packets get through the Pod network, but no DaemonSet of a network plugin was found".to_owned()
+    } else {
+        format!("the Pod network is not ready: {obstacle}")
+    };
     Err(Failure::plain(Code("network.not-ready"), message, Some(help.into())))
 }
 

@@ -90,6 +90,16 @@ pub(super) fn detail(command: &Command<'_>) -> Detail {
     if command.invocation.flags.bool(names::ALL) { Detail::All } else { Detail::Folded }
 }
 
+/// Spells out the names of features that do not explain themselves. Structured output has the names.
+fn feature_in_words(name: &str) -> &str {
+    match name {
+        "kept-edits" => "manual manifest edits preserved",
+        "cluster-file" => "managed by a cluster file",
+        "renewal" => "certificate renewal",
+        other => other,
+    }
+}
+
 fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
     let found = &diagnosis.status;
     let mut lines = Vec::new();
@@ -102,8 +112,8 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
             lines.push(("Pod network", network(view)));
             nodes = node_table(&view.nodes, now, detail);
         }
-        (Err(_), Some(server)) => {
-            lines.push(("Cluster", format!("no response from the API server at {server}")))
+        (Err(reason), Some(server)) => {
+            lines.push(("Cluster", format!("cannot be read from {server}: {}", table::cell(reason))))
         }
         (Err(_), None) => lines.push(("Cluster", "unknown".into())),
     }
@@ -124,6 +134,7 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
     }
     lines.extend(backups::lines(found, now));
     let Summary { features, under_way, .. } = (&found.situation).into();
+    let features = Vec::from_iter(features.iter().map(|name| feature_in_words(name).to_owned()));
     for (name, list) in [("Features", features), ("Under way", under_way)] {
         lines.extend((!list.is_empty()).then(|| (name, table::cell(&list.join(", ")))));
     }

@@ -31,10 +31,17 @@ fn limits(look: &Look<'_>) -> Vec<Fault> {
         configuration: stored.and_then(Configuration::stored),
         ..Facts::of_nodes(&view.nodes)
     };
-    let fault = |Row { subject, usage, advice, source, .. }: Row| {
+    let fault = |Row { rule, subject, usage, advice, source, .. }: Row| {
         let (usage, advice) = (usage?, advice?);
         let place = if usage.is_exceeded() { "above" } else { "near" };
-        let message = format!("the cluster is {place} a limit: {subject}, {usage}");
+        let (now, limit) = (usage.now, usage.limit);
+        let message = match rule {
+            "max-pods" => {
+                format!("a node allows {now} Pods (maxPods); Kubernetes is tested with up to {limit}")
+            }
+            "node-range" => format!("a node allows {now} Pods (maxPods), but has only {limit} Pod addresses"),
+            _ => format!("the cluster is {place} a limit: {subject}, {usage}"),
+        };
         let fault = Fault::note(Part::Administration, Code("doctor.limit"), message);
         Some(
             fault.seen(format!("the limit is from {source}; all limits: kubewright capacity")).decide(advice),
