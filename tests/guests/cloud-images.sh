@@ -117,7 +117,7 @@ FROM_OWN_SITE='--mirror https://downloads.example.test --trusted-root /root/hand
 # noted ARGUMENT...: runs Kubewright. The file `printed` gets the output, and `all-printed` collects it.
 noted() { kubewright "$@" 2>&1 | tee printed | tee -a all-printed; return "${PIPESTATUS[0]}"; }
 # The last command of `noted` has run the check of function on each node.
-function_was_checked() { local node; for node in cp1 w1 w2; do grep -q " $node  *checking that Pods, Services and DNS work" printed || return; done; }
+function_was_checked() { local node; for node in cp1 w1 w2; do grep -q " $node  *smoke test of Pods, Services and DNS" printed || return; done; }
 # The input is not empty, and lacks the password, also as an HTTP header has it.
 lacks_password() { tr -cs '[:print:]' '\n' | lacks -e ${PROXY_PASSWORD%.*} -e "$(printf alice:%s $PROXY_PASSWORD | base64 | cut -c-24)"; }
 # password_files USER: prints the files with the password that this user can read.

@@ -122,7 +122,7 @@ pub enum FleetError {
     #[error("the run was interrupted")]
     Interrupted,
     /// A node cannot be drained.
-    #[error("the Pods of {host} cannot be moved away: {reason}")]
+    #[error("{host} cannot be drained: {reason}")]
     Undrained {
         /// The name of the host in the cluster file.
         host: String,
@@ -162,7 +162,7 @@ pub enum FleetError {
         down: Vec<String>,
     },
     /// The run has finished, but some hosts do not match the cluster file.
-    #[error("{} of {all} hosts are not what the file says: {}", hosts.len(), hosts.join(", "))]
+    #[error("{} of {all} hosts do not match the file: {}", hosts.len(), hosts.join(", "))]
     Partly {
         /// The names of the hosts that do not match.
         hosts: Vec<String>,
@@ -402,13 +402,13 @@ impl Explain for FleetError {
                 down.join(",")
             ),
             Self::WaitTimedOut { .. } => {
-                "fix the cause or raise drain.timeout, and run the command again: it does what is left".into()
+                "fix the cause or raise drain.timeout, and run the command again: it resumes".into()
             }
             Self::NoRoom { .. } => {
                 "free space there; to remove such a host, you can also switch it off".into()
             }
             Self::ConnectionLost { .. } | Self::Interrupted => {
-                "run the same command again: it does what is left".into()
+                "run the same command again: it resumes".into()
             }
             Self::NoClient(_) => "install the package openssh-client".into(),
             Self::Busy { .. } => "wait until that run has ended, then run the command again".into(),
@@ -419,7 +419,7 @@ impl Explain for FleetError {
             Self::Command { host, help, .. } => help_of_hosts(host, help.as_ref()?),
             Self::Unreachable { help, .. } | Self::Undrained { help, .. } => return help.clone(),
             Self::Partly { .. } => {
-                "see above what is wrong with them, then run the command again: it does what is left".into()
+                "see above what is wrong with them, then run the command again: it resumes".into()
             }
         })
     }

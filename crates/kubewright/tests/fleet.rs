@@ -211,7 +211,7 @@ fn a_worker_that_is_off_is_left_out_but_not_one_that_refuses_the_login() {
     for (words, expected) in [
         ("cluster plan c.yaml -o json", "leftOut"),
         ("cluster apply --yes c.yaml -o json", r#""leftOut":["w1"]"#),
-        ("cluster apply --yes c.yaml", "these workers are off, and were left out: w1"),
+        ("cluster apply --yes c.yaml", "these workers are down, and were skipped: w1"),
         ("cluster drift c.yaml", "No route to host"),
     ] {
         let output = stage.run("a", words);
@@ -298,7 +298,7 @@ fn several_control_plane_nodes_need_no_load_balancer() {
     assert!(told[first].starts_with("cp1"), "{told:#?}");
     assert!(place(&told, "w1: endpoint set") > place(&told, "cp2: endpoint set"));
     hosts.iter().for_each(|host| stage.host(host, &[("reaches", "127.0.0.1:7443")]));
-    assert!(stage.succeeds("a", "cluster plan c.yaml").contains("All hosts are what the file says"));
+    assert!(stage.succeeds("a", "cluster plan c.yaml").contains("All hosts match the file"));
 }
 
 #[test]

@@ -68,7 +68,7 @@ impl ClosingCheck {
         if !is_held_by_cluster_command(context)
             && let Ok(Some((client, node))) = check.connect(context).await
         {
-            context.say("Checking what works on this node before the change");
+            context.say("Running the smoke test on this node before the change");
             let steady = FunctionCheck::as_it_is(STEADY_TIMEOUT);
             check.before =
                 steady.run_here(context.host, &client, &node, FunctionDepth::WithPod, |_| {}).await;
@@ -83,7 +83,7 @@ impl ClosingCheck {
         }
         let report = match self.connect(context).await {
             Ok(Some((client, node))) => {
-                context.say("Checking that Pods, Services and DNS work on this node");
+                context.say("Running the smoke test of Pods, Services and DNS on this node");
                 let check = FunctionCheck::after_change(RECOVERY_TIMEOUT, &self.before);
                 check.run_here(context.host, &client, &node, FunctionDepth::WithPod, |_| {}).await
             }

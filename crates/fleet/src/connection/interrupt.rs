@@ -9,8 +9,7 @@ use tokio::runtime::Builder;
 
 use crate::FleetError;
 
-const NOTICE: &str =
-    "Interrupted: the run ends after the step that is under way. Press Ctrl-C again to end it now.\n";
+const NOTICE: &str = "Interrupted: the run stops after the current step. Press Ctrl-C again to end it now.\n";
 /// What a shell reports for a process that Ctrl-C has ended.
 const EXIT_STATUS: i32 = 130;
 

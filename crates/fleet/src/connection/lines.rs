@@ -35,7 +35,7 @@ impl fmt::Display for Silence {
         f.write_str(match self {
             Self::Ended => "the connection has ended",
             Self::Late => "the host does not respond",
-            Self::Endless => "what the host says has no end",
+            Self::Endless => "the host sent a line of more than 64 MiB",
         })
     }
 }
@@ -107,7 +107,7 @@ fn last_lines(text: &str) -> String {
     let lines: Vec<&str> = text.trim().lines().collect();
     let from = lines.len().saturating_sub(STDERR_TAIL_LINES);
     match lines.get(from..) {
-        Some([]) | None => "it said nothing".into(),
+        Some([]) | None => "it printed nothing".into(),
         Some(last) => last.join("; "),
     }
 }

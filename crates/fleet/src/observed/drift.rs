@@ -102,7 +102,7 @@ impl Difference {
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = &self.name;
-        let drift = if self.is_drift { ", changed by somebody else" } else { "" };
+        let drift = if self.is_drift { ", changed outside Kubewright" } else { "" };
         let kind = match (self.kind, &self.from, &self.to) {
             (Kind::Object, _, Some(verb)) => return write!(f, "{verb} {name}{drift}"),
             (Kind::Field, _, Some(to)) if to == HIDDEN => return write!(f, "set {name}{drift}"),
@@ -118,7 +118,7 @@ impl fmt::Display for Difference {
         };
         let was = |from: &Option<String>| from.as_ref().map_or("not set".into(), |from| format!("{from:?}"));
         match &self.to {
-            Some(to) => write!(f, "set {kind}{name} to {to:?} (it is {}{drift})", was(&self.from)),
+            Some(to) => write!(f, "set {kind}{name} to {to:?} (currently {}{drift})", was(&self.from)),
             None => write!(f, "remove {kind}{name}"),
         }
     }
@@ -239,12 +239,12 @@ mod tests {
         check("a=1", "a=1", "a=1 b=2", &[]);
         check("a=1", "", "a=1", &[]);
         // The file has changed.
-        check("a=2", "a=1", "a=1", &["set label a to \"2\" (it is \"1\")"]);
-        check("a=1", "", "", &["set label a to \"1\" (it is not set)"]);
+        check("a=2", "a=1", "a=1", &["set label a to \"2\" (currently \"1\")"]);
+        check("a=1", "", "", &["set label a to \"1\" (currently not set)"]);
         check("", "a=1", "a=1", &["remove label a"]);
         // Someone else has changed the label.
-        check("a=1", "a=1", "a=3", &["set label a to \"1\" (it is \"3\", changed by somebody else)"]);
-        check("a=1", "a=1", "", &["set label a to \"1\" (it is not set, changed by somebody else)"]);
+        check("a=1", "a=1", "a=3", &["set label a to \"1\" (currently \"3\", changed outside Kubewright)"]);
+        check("a=1", "a=1", "", &["set label a to \"1\" (currently not set, changed outside Kubewright)"]);
         check("", "a=1", "a=3", &[]);
         check("", "a=1", "", &[]);
     }

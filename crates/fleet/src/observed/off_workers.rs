@@ -18,7 +18,7 @@ pub(crate) const START_OR_REMOVE: &str =
 
 /// The end of a run that has done everything else.
 #[derive(Debug, Error)]
-#[error("these workers are off, and were left out: {}", hosts.join(", "))]
+#[error("these workers are down, and were skipped: {}", hosts.join(", "))]
 pub struct LeftOut {
     /// The names of the workers.
     pub hosts: Vec<String>,

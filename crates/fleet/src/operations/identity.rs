@@ -76,7 +76,7 @@ impl FileIdentity<'_> {
     pub fn forget(&self) -> Result<(), FleetError> {
         let shown = self.path.display();
         self.set(CA, None).map(drop).ok_or_else(|| FleetError::Usage {
-            reason: format!("{shown} is of another cluster, by its caCertHash, and cannot be changed"),
+            reason: format!("{shown} belongs to another cluster, by its caCertHash, and cannot be changed"),
             help: "delete this line, and run the command again".into(),
         })
     }
@@ -86,11 +86,11 @@ impl FileIdentity<'_> {
         match self.set(field, Some(value)) {
             Some(Edited::AlreadyRight) => {}
             Some(Edited::Changed) => (self.on_note)(&format!(
-                "{shown} now says which cluster it is of, in {field}: others are left alone"
+                "{shown} has a new field {field}, which ties it to this cluster; commit this change"
             )),
             // A user who generates the file for each run can add the line in the generator.
             None => (self.on_note)(&format!(
-                "{shown} cannot be changed; add this line, so that other clusters are left alone: {field}: {value}"
+                "{shown} cannot be written; add this line, which ties the file to this cluster: {field}: {value}"
             )),
         }
     }

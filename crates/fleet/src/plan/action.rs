@@ -126,7 +126,7 @@ const TIMERS: &str = "it changes only Kubewright's own timers and services";
 const LEAVES: &str = "the node leaves the cluster";
 const CHECKED_AT_END: &str = "its operation breaks the cluster midway, and checks all nodes at its end";
 
-const RESTORE: &str = "if it cannot be repaired, replace it; the only way back from an upgrade is a restore: docs/guides/etcd-backup-and-restore.md";
+const RESTORE: &str = "if it cannot be repaired, replace it; only a restore rolls back an upgrade: docs/guides/etcd-backup-and-restore.md";
 const FORMER_FILE: &str = "to roll back, apply the former version of the file";
 const REMOVE: &str = "to remove it, give it state: absent";
 
@@ -171,10 +171,10 @@ macro_rules! actions {
 // Action: name in JSON, description => pace, what may restart, whether it drains, gate.
 actions! {
     /// Gives the node its address from the file, and lets it follow the others that move. No other step is planned with it.
-    Readdress: "readdress", "use the new addresses" =>
+    Readdress: "readdress", "switch to the new addresses" =>
         OneByOne, [Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, KubeProxy], KeepsPods, Exempt(CHECKED_AT_END);
     /// Turns the local backups of a control-plane node off. It precedes the steps that would take a backup, or schedule them.
-    StopLocalBackups: "stop-local-backups", "keep no local backups" =>
+    StopLocalBackups: "stop-local-backups", "disable local backups" =>
         Together, [], KeepsPods, Exempt(TIMERS);
     /// Gives the host the HTTP proxy of the file. Installations and upgrades may need it.
     SetHttpProxy: "set-http-proxy", "set the HTTP proxy" =>
@@ -186,7 +186,7 @@ actions! {
     InstallPackages: "install-packages", "install Kubernetes from packages" =>
         Together, [], KeepsPods, Exempt(NO_NODE);
     /// Gives a host that is not a node yet the containerd of the file.
-    InstallRuntime: "install-runtime", "install the containerd of the file" =>
+    InstallRuntime: "install-runtime", "install containerd" =>
         Together, [], KeepsPods, Exempt(NO_NODE);
     /// Loads the images of the next version. Pods on every node use them as soon as the first node is upgraded.
     LoadImages: "load-images", "load the images of the next version" =>
@@ -195,7 +195,7 @@ actions! {
     DownloadUpgrade: "download-upgrade", "download the packages and images of the upgrade" =>
         Together, [], KeepsPods, Exempt(NOT_IN_USE);
     /// Checks that the node can change to the containerd of the file.
-    CheckRuntime: "check-runtime", "check the settings of containerd with the new release" =>
+    CheckRuntime: "check-runtime", "validate containerd's configuration against the new release" =>
         Together, [], KeepsPods, Exempt("it changes nothing");
     /// Uncordons a node that an interrupted run left cordoned. The drains of other nodes may need it.
     Uncordon: "uncordon", "uncordon the node, after an interrupted upgrade" =>
@@ -213,34 +213,34 @@ actions! {
     AddImages: "add-images", "load the images of the bundle" =>
         Together, [], KeepsPods, Exempt(NOT_IN_USE);
     /// Drains the node, and installs the programs and images of a different bundle of the same version.
-    ReplacePrograms: "replace-programs", "install the programs of the bundle" =>
+    ReplacePrograms: "replace-programs", "install the binaries from the bundle" =>
         WorkerFirst, [ContainerRuntime, Kubelet], Drains, Node(Cordon("to roll back, name the former bundle in the file, and apply it again"));
     /// Gives containerd the registries of the file.
-    SetRegistries: "set-registries", "set the registries" =>
+    SetRegistries: "set-registries", "configure registries and mirrors" =>
         WorkerFirst, [ContainerRuntime], KeepsPods, Node(RollBack);
     /// Stores the files for the API server, which does not see them yet.
-    PlaceFiles: "place-files", "store the files for the API server" =>
+    PlaceFiles: "place-files", "copy the API server's files to the host" =>
         Together, [], KeepsPods, Exempt(NOT_IN_USE);
     /// Gives the host what the hardened settings need.
     Harden: "harden", "harden the host" =>
         Together, [], KeepsPods, Exempt(NOT_IN_USE);
     /// Stores the cluster-wide settings of the file in the cluster.
-    ConfigureCluster: "configure-cluster", "change the settings of the cluster" =>
+    ConfigureCluster: "configure-cluster", "update the cluster configuration" =>
         OneByOne, [KubeProxy, CoreDns], KeepsPods, Cluster(RollBack);
     /// Applies the cluster-wide settings on the node.
-    ConfigureNode: "configure-node", "use the new settings" =>
+    ConfigureNode: "configure-node", "apply the new settings" =>
         WorkerFirst, [Etcd, ApiServer, ControllerManager, Scheduler, Kubelet], KeepsPods, Node(RollBack);
     /// Applies the patches of the file on the node.
     Patch: "patch", "apply the patches" =>
         WorkerFirst, [Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, KubeProxy, CoreDns], KeepsPods, Node(RollBack);
     /// Restarts the kubelet with the arguments from the file.
-    SetArguments: "set-arguments", "restart the kubelet with its arguments" =>
+    SetArguments: "set-arguments", "restart the kubelet with the new arguments" =>
         WorkerFirst, [Kubelet], KeepsPods, Node(RollBack);
     /// Starts or reconfigures the proxy to all API servers.
     StartProxy: "start-proxy", "start the proxy to the API servers" =>
         Together, [EndpointProxy], KeepsPods, Later(Advise(FORMER_FILE));
     /// Switches the node to the endpoint in the file.
-    SwitchEndpoint: "switch-endpoint", "reach the API servers at the endpoint of the file" =>
+    SwitchEndpoint: "switch-endpoint", "switch to the new control-plane endpoint" =>
         Together, [Kubelet, KubeProxy], KeepsPods, Later(Advise(FORMER_FILE));
     /// Creates the cluster, with this host as its first node.
     Init: "init", "create the cluster" =>
@@ -249,13 +249,13 @@ actions! {
     CheckRoom: "check-room", "check the disk space for the restore" =>
         OneByOne, [], KeepsPods, Exempt(CHECKED_AT_END);
     /// Uploads the backup and its key.
-    UploadBackup: "upload-backup", "receive the backup" =>
+    UploadBackup: "upload-backup", "upload the backup" =>
         OneByOne, [], KeepsPods, Exempt(CHECKED_AT_END);
     /// Makes the checks of a restore that do not need the etcd members to be stopped.
-    VerifyBackup: "verify-backup", "open and verify the backup" =>
+    VerifyBackup: "verify-backup", "decrypt and verify the backup" =>
         OneByOne, [], KeepsPods, Exempt(CHECKED_AT_END);
     /// Stops the host's etcd member of another cluster, and moves its data aside before the host is reset.
-    SetAside: "set-aside", "stop the other cluster's etcd, and keep its data aside" =>
+    SetAside: "set-aside", "stop the other cluster's etcd, and move its data aside" =>
         OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Lets a halted member and its control plane start again.
     Release: "release", "start etcd and the control plane again, with their former data" =>
@@ -267,16 +267,16 @@ actions! {
     Halt: "halt", "stop etcd and the control plane" =>
         OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Replaces the data of the host's etcd member with a copy.
-    Restore: "restore", "restore the backup, and keep the present data aside" =>
+    Restore: "restore", "restore the backup, and move the current data aside" =>
         OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Makes a new etcd cluster of the host's member.
-    Recover: "recover", "make a new etcd cluster of this member's data" =>
+    Recover: "recover", "recover etcd from this member's data" =>
         OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Joins the host's etcd member to the restored cluster.
-    Rejoin: "rejoin", "join the new etcd cluster, and keep the present data aside" =>
+    Rejoin: "rejoin", "join the new etcd cluster, and move the current data aside" =>
         OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Brings the node together with a restored etcd.
-    Reconcile: "reconcile", "bring the node and the restored data together" =>
+    Reconcile: "reconcile", "reconcile the node with the restored data" =>
         OneByOne, CONTROL_PLANE, KeepsPods, Exempt(CHECKED_AT_END);
     /// Restores a copy on the empty host, and makes it the first control-plane node.
     Refound: "refound", "restore the backup, and become the first control-plane node" =>
@@ -289,7 +289,7 @@ actions! {
         OneByOne, [ApiServer], KeepsPods, Cluster(Advise(FORMER_FILE));
     /// Removes the node from the cluster only, because its machine is gone or has left in another way. It precedes the joins: etcd
     /// refuses a new member while another is down, and Calico a node with the address of another.
-    Forget: "forget", "remove the node from the cluster, with any etcd member of it; nothing is done on its machine" =>
+    Forget: "forget", "remove the node and any etcd member from the cluster; the host is not touched" =>
         OneByOne, [], KeepsPods, Exempt(LEAVES);
     /// Joins the host as a control-plane node. Each becomes an etcd member before the next one starts to join.
     JoinControlPlane: "join-control-plane", "join as a control-plane node" =>
@@ -304,19 +304,19 @@ actions! {
     Mark: "mark", "set labels and taints" =>
         WorkerFirst, [], KeepsPods, Node(RollBack);
     /// Finishes a removal that was interrupted after the reset had begun. Its kubelet has stopped, so no drain would end.
-    FinishRemoval: "finish-removal", "clean the host, and finish leaving the cluster" =>
+    FinishRemoval: "finish-removal", "reset the host, and finish removing the node" =>
         OneByOne, [], KeepsPods, Exempt(LEAVES);
     /// Installs the timers that renew the node's certificates.
-    RenewCertificates: "renew-certificates", "renew certificates automatically" =>
+    RenewCertificates: "renew-certificates", "install timers that renew certificates and approve kubelet serving CSRs" =>
         Together, [], KeepsPods, Exempt(TIMERS);
     /// Removes the timers that renew the node's certificates.
-    LeaveCertificates: "leave-certificates", "no longer renew certificates automatically" =>
+    LeaveCertificates: "leave-certificates", "remove the certificate renewal timers" =>
         Together, [], KeepsPods, Exempt(TIMERS);
     /// Installs the timers that send copies away, once a copy has been read back.
-    ScheduleBackups: "schedule-backups", "send backups" =>
+    ScheduleBackups: "schedule-backups", "schedule remote backups" =>
         OneByOne, [], KeepsPods, Exempt(TIMERS);
     /// Gives a control-plane node the default schedule of local backups.
-    StartLocalBackups: "start-local-backups", "keep local backups" =>
+    StartLocalBackups: "start-local-backups", "schedule local backups" =>
         OneByOne, [], KeepsPods, Exempt(TIMERS);
     /// Enables and starts Kubewright's timers and services that somebody has stopped or disabled.
     StartUnits: "start-units", "enable and start timers and services" =>
@@ -328,13 +328,13 @@ actions! {
     RemoveManifests: "remove-manifests", "remove manifests" =>
         OneByOne, [], KeepsPods, Cluster(Advise(FORMER_FILE));
     /// Gives the cluster's add-ons the sizes from the file.
-    SizeAddons: "size-addons", "set the sizes of add-ons" =>
+    SizeAddons: "size-addons", "set the replicas and resources of add-ons" =>
         OneByOne, [KubeProxy, CoreDns, Addons], KeepsPods, Cluster(RollBack);
     /// Drains the node, resets the host and removes the node from the cluster.
-    Remove: "remove", "leave the cluster, and be cleaned" =>
+    Remove: "remove", "drain, remove and reset the node" =>
         OneByOne, [], Drains, Exempt(LEAVES);
     /// Resets the host as part of deleting the whole cluster. Members leave etcd cleanly for as long as possible.
-    Reset: "reset", "clean the host" =>
+    Reset: "reset", "reset the host" =>
         ControlPlaneLast, [], KeepsPods, Exempt(LEAVES);
     /// Drains the node, installs the distribution's updates, and reboots it if needed.
     Maintain: "maintain", "drain and patch" =>

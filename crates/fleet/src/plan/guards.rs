@@ -49,7 +49,7 @@ pub(crate) fn twins(file: &ClusterFile, hosts: &Hosts) -> Vec<Fault> {
 
 /// Finds hosts whose clocks differ from those of the others. The clock of this machine counts only if the run creates the cluster.
 pub(super) fn clocks(file: &ClusterFile, hosts: &Hosts, creates_cluster: bool) -> Vec<Fault> {
-    const HELP: &str = "check with timedatectl, and let a time server set the clock";
+    const HELP: &str = "check with timedatectl, and enable NTP";
     let offset = |host: &HostSpec| {
         hosts.get(&host.name).map(|(facts, now)| (facts.clock.saturating_sub(*now), host.name.clone()))
     };
@@ -71,7 +71,7 @@ pub(super) fn clocks(file: &ClusterFile, hosts: &Hosts, creates_cluster: bool) -
         if skew > HOST_SKEW_SECONDS {
             faults.push(skippable(
                 name,
-                &format!("its clock differs from that of {reference} by {skew} s; {HELP}"),
+                &format!("clock skew: its clock differs from that of {reference} by {skew} s; {HELP}"),
                 CLOCKS,
             ));
         }

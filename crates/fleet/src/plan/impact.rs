@@ -56,7 +56,7 @@ impl fmt::Display for ApiOutage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::OnlyControlPlane => "it is the only control-plane node",
-            Self::TwoEtcdMembers => "etcd has two members, and needs both",
+            Self::TwoEtcdMembers => "etcd has two members, and loses its quorum without one",
             Self::Endpoint => "the control-plane endpoint is its address",
         })
     }

@@ -167,7 +167,7 @@ pub(crate) fn faults(tried: Vec<(Way, Reach)>) -> Vec<Fault> {
         let (from, Port { protocol, number }) = (list(&from), port);
         let protocol = if protocol == Protocol::Tcp { "TCP" } else { "UDP" };
         let message = if is_closed {
-            format!("{protocol} port {number} ({component}) cannot be reached from {from}; open it for them")
+            format!("{protocol} port {number} ({component}) is unreachable from {from}; open it for them")
         } else {
             format!(
                 "{protocol} port {number} ({component}): large packets from {from} are lost; set the MTU of their network \
@@ -297,7 +297,7 @@ hosts: [{name: cp1, role: control-plane}, {name: cp2, role: control-plane}, {nam
         assert_eq!(faults[0].place.as_deref(), Some("cp1"));
         assert_eq!(
             faults[0].message,
-            "TCP port 6443 (API server) cannot be reached from w1, w2, w3, w4 and 5 others; open it for them"
+            "TCP port 6443 (API server) is unreachable from w1, w2, w3, w4 and 5 others; open it for them"
         );
         assert!(faults[1].message.contains("large packets from w11"));
     }

@@ -10,7 +10,7 @@ use crate::file::ClusterFile;
 
 /// Plans a reset of every host that is a node. Fails if one of them is not known to belong to this cluster.
 pub fn teardown(file: &ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) -> Result<Plan, FleetError> {
-    only_own_nodes(file, hosts, "it is not cleaned")?;
+    only_own_nodes(file, hosts, "it is not reset")?;
     let nodes = hosts.iter().filter(|(_, (found, _))| found.node.is_some());
     Ok(Plan {
         steps: nodes.map(|(name, _)| Step::new(name, Action::Reset)).collect(),

@@ -502,7 +502,7 @@ fn no_minor_version_is_left_out() {
         ..member("cp1", true)
     };
     assert_eq!(oldest(&[("cp1".into(), (old.clone(), 0))].into()), "v1.35.3".parse().ok());
-    check(vec![old], Err(&["no minor version can be left out"]));
+    check(vec![old], Err(&["cannot skip a minor version"]));
 }
 
 #[test]

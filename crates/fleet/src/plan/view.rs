@@ -94,7 +94,7 @@ impl<'a> View<'a> {
                 self.recognize(host, found, node)?;
                 if found.is_control_plane != (host.role == Role::ControlPlane) {
                     return Err(
-                        "it has another role in the cluster; correct the file, or let it leave first, with state: absent".into()
+                        "it has another role in the cluster; correct the file, or remove it first, with state: absent".into()
                     );
                 }
                 self.upgrade(host, found)
@@ -105,7 +105,7 @@ impl<'a> View<'a> {
                     None => found.unfinished.as_deref() == Some("join"),
                 };
                 if is_elsewhere {
-                    return Err("it has begun to join another cluster; correct the file, or, if that cluster is gone for good, clean this \
+                    return Err("it has begun to join another cluster; correct the file, or, if that cluster is gone for good, reset this \
                          host: kubewright reset"
                         .into());
                 }
@@ -235,7 +235,7 @@ impl<'a> View<'a> {
     pub(super) fn gone(&self, host: &HostSpec) -> Result<Option<Action>, String> {
         match Remnant::of(self.file, self.seen, host).filter(|_| self.seen.silent.contains(&host.name)) {
             Some(Remnant::Node(node)) if node.is_ready => {
-                Err("it cannot be reached, but its kubelet reports to the cluster; make `ssh` work first, or, if it is off, wait \
+                Err("it is unreachable, but its kubelet reports to the cluster; make `ssh` work first, or, if it is off, wait \
                      about a minute until its Node is NotReady"
                     .into())
             }
@@ -293,10 +293,10 @@ impl<'a> View<'a> {
                 Ok(is_left.then_some(Action::Uncordon).into_iter().collect())
             }
             Versions::Newer => {
-                Err(format!("it has a newer version than {version}, and there is no way back"))
+                Err(format!("it has a newer version than {version}, and a downgrade is not supported"))
             }
             Versions::Older if is_far(found, version) => Err(format!(
-                "it has {}, and no minor version can be left out on the way to {version}; add the bundles between to upgradeThrough",
+                "it has {}, and an upgrade cannot skip a minor version on the way to {version}; add the bundles between to upgradeThrough",
                 found.api_server.as_deref().unwrap_or_default()
             )),
             Versions::Older if self.upgrader.is_some_and(|it| it.name == host.name) => {

@@ -22,7 +22,7 @@ use crate::connection::hosts::Fleet;
 use crate::connection::{Connection, interrupt};
 use crate::file::State;
 
-pub(super) const CHECKING: &str = "checking that Pods, Services and DNS work";
+pub(super) const CHECKING: &str = "smoke test of Pods, Services and DNS";
 pub(super) const DIAGNOSIS: &str = "kubewright doctor --with-pod (on a worker: kubewright doctor --with-pod --kubeconfig COPY-OF-ADMIN.CONF)";
 /// If one attempt takes longer, this machine has probably slept.
 const LONGEST_ATTEMPT: Duration = Duration::from_secs(20);
@@ -104,7 +104,7 @@ impl<'a> NodeCheck<'a> {
             let Some(cause) = check.awaited(&report).filter(|_| pod.is_some()) else { return Ok(report) };
             let left = check.time_left().as_secs();
             on_event(
-                &json!({ "event": "waiting", "for": "the node to work", "cause": cause, "secondsLeft": left }),
+                &json!({ "event": "waiting", "for": "the smoke test to pass", "cause": cause, "secondsLeft": left }),
             );
             thread::sleep(ATTEMPT_INTERVAL);
         };
@@ -159,7 +159,7 @@ impl Fleet<'_> {
         else {
             return Ok(FormerFunction::default());
         };
-        on_event(&member.name, HostEvent::Batch("checking what works before the change"));
+        on_event(&member.name, HostEvent::Batch("smoke test before the change"));
         let observe = |node: &&Connection| {
             let report = NodeCheck::new(member, node, STEADY_TIMEOUT)
                 .run(|| FunctionCheck::as_it_is(STEADY_TIMEOUT), &|_| {})?;

@@ -88,7 +88,7 @@ impl<'a> Run<'a> {
                 let help = "nothing was changed; run the command again once the cluster responds, or find the cause: kubewright doctor";
                 return Err(FleetError::unfit(
                     &node,
-                    &format!("it cannot be checked before the change: {reason}"),
+                    &format!("the smoke test cannot run before the change: {reason}"),
                     Some(help.into()),
                 ));
             }

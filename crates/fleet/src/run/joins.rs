@@ -92,7 +92,7 @@ impl<'a> Run<'a> {
             return unexpected.iter().try_for_each(|node| self.expect(member, node, self.least_verdict()));
         }
         lock(&self.gate).awaited.retain(|node, _| !unexpected.contains(node));
-        let text = "the new nodes were not checked, because the cluster has no Pod network or cloud controller manager yet";
+        let text = "the smoke test of the new nodes was skipped, because the cluster has no Pod network or cloud controller manager yet";
         (self.order.on_event)(&member.name, HostEvent::Batch(text));
         Ok(())
     }

@@ -37,7 +37,7 @@ impl Fleet<'_> {
                 seen = Instant::now();
             } else if seen.elapsed() > RETURN_TIMEOUT {
                 let reason = format!(
-                    "it has not come back within {} minutes, and stays cordoned",
+                    "it has not come back from its reboot within {} minutes, and stays cordoned",
                     RETURN_TIMEOUT.as_secs() / 60
                 );
                 let help = "start it: it then uncordons itself. Run the command again for the other hosts";

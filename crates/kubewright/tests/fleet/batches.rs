@@ -34,7 +34,7 @@ fn a_batch_joins_before_the_next_is_created() {
     // The existing workers take no room in a batch.
     stage.succeeds("a", &format!("cluster scale --workers 7 --yes {IN_PAIRS}"));
     assert_eq!(course(&stage.told()), "w5,w6 + + w7 +");
-    assert!(stage.succeeds("a", "cluster plan cluster.yaml").contains("All hosts are what the file says"));
+    assert!(stage.succeeds("a", "cluster plan cluster.yaml").contains("All hosts match the file"));
 }
 
 #[test]

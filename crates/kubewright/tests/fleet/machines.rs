@@ -88,7 +88,7 @@ fn a_new_cluster_gets_the_sizes_of_its_addons_last() {
     let told = stage.told();
     let sized = place(&told, "{\"sizeAddons\":[{\"namespace\":\"kube-system\",\"name\":\"coredns\"");
     assert!(place(&told, ": join") < sized && sized < place(&told, "{\"settle\""), "{told:#?}");
-    assert!(stage.succeeds("a", "cluster plan c.yaml").contains("All hosts are what the file says."));
+    assert!(stage.succeeds("a", "cluster plan c.yaml").contains("All hosts match the file."));
 }
 
 #[test]
@@ -344,7 +344,7 @@ fn an_older_file_ends_no_cluster_that_has_another_control_plane_node() {
 
 #[test]
 fn a_cluster_that_cannot_be_asked_ends_only_if_somebody_gives_it_up() {
-    const REASON: &str = "its API server cannot be asked on cp1";
+    const REASON: &str = "its API server is unreachable on cp1";
     let stage = Stage::new();
     stage.succeeds("a", UP);
     let host = format!("cp1.{}", stage.name("a/cluster.yaml"));

@@ -185,7 +185,7 @@ pub async fn drill_backup(
 fn put_off(context: Context<'_>, fetched_size: u64) -> Result<Option<Verdict>, HostError> {
     let size = fetched_size.saturating_add(PROGRAMS_ROOM);
     let crossed = disk_thresholds::crossed_by(context.host, context.state_directory, size)?;
-    Ok(crossed.map(|crossed| Verdict::NotRun(format!("it is put off, because it would leave {crossed}"))))
+    Ok(crossed.map(|crossed| Verdict::NotRun(format!("it is postponed, because it would leave {crossed}"))))
 }
 
 /// A drill needs less disk space than a restore, so it could pass on a host that cannot restore the backup. Returns what
@@ -198,8 +198,8 @@ fn warn_of_room_for_restore(context: Context<'_>, backup_size: u64) -> Option<St
     });
     let error = checked.err()?;
     let finding = match error {
-        SpaceError::Full { .. } => "this host lacks the room to restore this backup",
-        SpaceError::Host(_) => "it is unknown whether this host has the room to restore this backup",
+        SpaceError::Full { .. } => "this host lacks the disk space to restore this backup",
+        SpaceError::Host(_) => "it is unknown whether this host has the disk space to restore this backup",
     };
     let reason = Diagnostic::of(&error).one_line();
     context.tell(Event::warning(format!("{finding}: {reason}")));

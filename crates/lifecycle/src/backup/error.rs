@@ -83,7 +83,7 @@ pub enum BackupError {
     /// The copy stays on the node.
     #[error("the backup could not be sent, and waits in {file}")]
     Unsent { file: PathBuf, source: StorageError },
-    #[error("{place} has accepted {name}, but does not have it as it was sent")]
+    #[error("{place} has accepted {name}, but the stored backup differs from what was sent")]
     Unlisted { place: String, name: String },
     #[error(
         "the backups in {place} are sent by another instance of this cluster: one of the two was restored from a backup"

@@ -128,7 +128,7 @@ pub fn is_advice_to_schedule(warning: &str) -> bool {
 fn warn_if_unsent(context: Context<'_>, situation: &BackupSituation) -> bool {
     let Some(policy) = situation.unsent() else { return false };
     context.tell(Event::warning(format!(
-        "the cluster wants backups in {}, {UNSENT_ADVICE}: {}",
+        "backups are configured for {}, {UNSENT_ADVICE}: {}",
         policy.to,
         policy.schedule_command()
     )));

@@ -156,7 +156,7 @@ impl ProvenSchedule {
         }
         if membership::register(context, policy).await.is_none() {
             context.tell(Event::warning(
-                "no API server has taken note of this schedule yet; no backup is deleted until one has",
+                "this schedule is not stored in the cluster yet; no backup is deleted until it is",
             ));
         }
         Ok(Scheduled { proven, flaw, key_fingerprint: key.fingerprint(), identity })

@@ -58,7 +58,9 @@ pub(super) fn list(look: &Look<'_>) -> Vec<String> {
     unseen.extend(look.function.unseen());
     match (&status.cluster, &status.server) {
         (Err(reason), None) => unseen.push(format!("the cluster: {reason}")),
-        (Err(_), Some(_)) => unseen.push("the cluster: its API server cannot be asked".to_owned()),
+        (Err(_), Some(_)) => {
+            unseen.push("the cluster: its API server is unreachable, or denies access".to_owned())
+        }
         // Without the cluster, these would only repeat the line above.
         (Ok(_), _) => {
             unseen.extend(status.situation.unseen.iter().cloned());
@@ -90,5 +92,5 @@ pub(super) fn verdict(unseen: &[String]) -> String {
     }
     let subjects =
         unseen.iter().map(|line| line.split_once(": ").map_or(line.as_str(), |(subject, _)| subject));
-    format!("No fault was found, but this was not seen: {}.", Vec::from_iter(subjects).join("; "))
+    format!("No fault was found, but this was not checked: {}.", Vec::from_iter(subjects).join("; "))
 }

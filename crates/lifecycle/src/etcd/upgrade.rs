@@ -125,7 +125,7 @@ fn replace(image: &str, is_silent: bool) -> String {
          {}",
         find_member(),
         wait_for_member_to_end(&format!(
-            "mv {KEPT} {manifest}\nrefuse 'the kubelet of that host does not end the member; is it running?'"
+            "mv {KEPT} {manifest}\nrefuse 'the kubelet of that host does not stop the member; is it running?'"
         )),
     )
 }

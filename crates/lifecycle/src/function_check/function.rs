@@ -140,7 +140,9 @@ impl Function {
             Self::Webhooks => ("admission webhooks respond", "the API server fails to admit Pods"),
             Self::PodStart => ("a new Pod starts", "a new Pod does not start"),
             Self::PodService => ("a Pod reaches a new Service", "a Pod does not reach a new Service"),
-            Self::PodDns => ("a Pod finds a Service by name", "a Pod does not find a Service by name"),
+            Self::PodDns => {
+                ("a Pod resolves the name of a Service", "a Pod cannot resolve the name of a Service")
+            }
             Self::PodLog => ("`kubectl logs` works", "`kubectl logs` does not work"),
             Self::DaemonSet(_) => ("the DaemonSet NAME is ready", "the DaemonSet NAME is not ready"),
             Self::Registry(_) => ("images of NAME can be pulled", "images of NAME cannot be pulled"),
@@ -159,9 +161,10 @@ impl Function {
             Self::CurrentPod(_) => {
                 ("the Pod of the DaemonSet NAME is current", "the Pod of the DaemonSet NAME is not current")
             }
-            Self::Checked => {
-                ("the node has passed its check", "the node has not passed its check since its last change")
-            }
+            Self::Checked => (
+                "the node has passed the smoke test",
+                "the node has not passed the smoke test since its last change",
+            ),
         }
     }
 

@@ -163,5 +163,5 @@ impl<'a> FunctionCheck<'a> {
 }
 
 fn unasked(error: &ApiError) -> String {
-    format!("the cluster cannot be asked: {}", error.cause())
+    format!("the API request failed: {}", error.cause())
 }

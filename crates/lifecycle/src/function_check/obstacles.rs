@@ -57,7 +57,7 @@ impl Function {
             Self::DaemonSet(_) | Self::CurrentPod(_) => {
                 "see the Pods of the DaemonSet: kubectl get pods --all-namespaces --output wide"
             }
-            Self::Checked => "check the node again: kubewright cluster apply FILE",
+            Self::Checked => "repeat the smoke test: kubewright cluster apply FILE",
             _ => "find the cause on the node: kubewright doctor",
         }
     }

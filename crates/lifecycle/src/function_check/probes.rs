@@ -38,7 +38,7 @@ pub(super) async fn send_all(host: &dyn Observe, targets: &FunctionTargets) -> F
     let runtime = connect(host, &kubelet).await;
     let mut outcomes = vec![(Function::NodeReady, check_node(host, targets, &kubelet, &runtime).await)];
     if targets.is_unchecked {
-        outcomes.push((Function::Checked, Fails("that check has failed, or its run has not ended".into())));
+        outcomes.push((Function::Checked, Fails("the test failed, or its run did not finish".into())));
     }
     outcomes.extend(cgroup_driver::check(host, runtime.as_ref().ok(), &kubelet).await);
     outcomes.extend(quorum::observe(host).await);

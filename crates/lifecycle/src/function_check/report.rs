@@ -29,7 +29,7 @@ impl FunctionOutcome {
             Self::Works => None,
             Self::Fails(reason) | Self::MayBeDenied(reason) => Some(format!("{failing}: {reason}")),
             Self::Unknown(reason) | Self::NotTried(reason) => {
-                Some(format!("it could not be tried whether {working}: {reason}"))
+                Some(format!("the smoke test could not check whether {working}: {reason}"))
             }
         }
     }
@@ -171,7 +171,7 @@ impl FunctionReport {
             }
             match (outcome, former) {
                 (Fails(_), Some(Fails(_) | MayBeDenied(_))) => {
-                    findings.warnings.push(format!("as before, {sentence}"))
+                    findings.warnings.push(format!("already before the change, {sentence}"))
                 }
                 // Some networks lose only the node's own datagrams, which matters just for Pods on the host's network.
                 (Fails(_), None | Some(Unknown(_)))
@@ -183,7 +183,7 @@ impl FunctionReport {
                 _ => _ = doubts.0.insert(function.clone(), outcome.clone()),
             }
         }
-        findings.warnings.extend(doubts.unseen().iter().map(|line| format!("it was not seen {line}")));
+        findings.warnings.extend(doubts.unseen().iter().map(|line| format!("it was not checked {line}")));
         findings
     }
 }

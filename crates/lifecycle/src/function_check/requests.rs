@@ -12,7 +12,7 @@ use super::{
 use crate::node::administrator;
 use crate::protocol::{Agent, Refusal, Request, SHORT_TIMEOUT};
 
-const CHECKING: &str = "checking that a node works";
+const CHECKING: &str = "running the smoke test";
 
 /// Asks the node for the Pod that a check is going to start on it.
 #[derive(Serialize, Deserialize)]

@@ -36,7 +36,7 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(4);
 /// Begins the reason for a Pod whose image the node cannot get.
 pub(super) const LACKS_IMAGE: &str = "the node lacks its image";
 /// Begins the reason for a Pod that admission has refused.
-pub(super) const NOT_ADMITTED: &str = "the cluster does not admit it";
+pub(super) const NOT_ADMITTED: &str = "admission control rejects it";
 /// The waiting reasons of a container whose image the node lacks.
 const IMAGE_REASONS: [&str; 3] = ["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"];
 
@@ -124,9 +124,9 @@ impl TrialPod {
         } else if lacks_image {
             NotTried(format!("{LACKS_IMAGE}: {}", trouble(&pod)))
         } else if pod["spec"]["nodeName"].is_null() {
-            Fails("the scheduler has not placed it".into())
+            Fails("it is Pending, and not scheduled".into())
         } else if status["startTime"].is_null() && status["phase"] != "Failed" {
-            Fails("the kubelet has not taken it up".into())
+            Fails("it is Pending, and the kubelet has not started it".into())
         } else {
             let warning = last_warning(client, pod["metadata"]["name"].as_str().unwrap_or_default()).await?;
             Fails(warning.unwrap_or_else(|| trouble(&pod)))
@@ -157,7 +157,7 @@ impl TrialPod {
             }
         };
         let address = ensure_api_service(client, &self.name, Some(&job)).await?;
-        Ok(address.ok_or_else(|| NotTried("the new Service has got no address".into())))
+        Ok(address.ok_or_else(|| NotTried("the new Service has no cluster IP".into())))
     }
 
     /// Asks for the Pod in a dry run in the namespace `default`, because webhooks usually spare `kube-system`. One that refuses the

@@ -189,7 +189,7 @@ impl Planner<'_> {
     }
 
     fn configured_identity(&self, spec: &CertificateSpec) -> Result<Identity, Obstacle> {
-        let unknown = || Obstacle::no_source("nothing says which names it had", &[]);
+        let unknown = || Obstacle::no_source("its former SANs are unknown", &[]);
         let config = self.config.as_ref().filter(|_| self.endpoint.is_some()).ok_or_else(unknown)?;
         let mut identity = spec
             .identity(&config.cluster, &self.evidence.node, &config.local_api_endpoint)
@@ -224,7 +224,7 @@ impl Planner<'_> {
             return Ok(Recovered::copied(copy));
         }
         let unknown =
-            || Obstacle::no_source("nothing says which API server it named", &[Path::new(ADMIN_KUBECONFIG)]);
+            || Obstacle::no_source("its former server address is unknown", &[Path::new(ADMIN_KUBECONFIG)]);
         let ((cluster, server), identity) =
             (servers.first().ok_or_else(unknown)?, spec.identity(&self.evidence.node));
         let render =

@@ -25,7 +25,7 @@ impl Planner<'_> {
             return Err(Obstacle::no_source("the ConfigMap kubelet-config is missing too", &[]));
         }
         let rendered = Recovered::new(self.rendered()?.kubelet_config, 0o644, FROM_CONFIGURATION);
-        Ok(rendered.doubting("edits by hand and patches are not known"))
+        Ok(rendered.doubting("manual edits and patches are not known"))
     }
 
     /// A kubelet that has not been restarted since still has the flags that its next start would lack.
@@ -61,6 +61,6 @@ impl Planner<'_> {
         };
         self.own_copy(lost)
             .or_else(of_config)
-            .ok_or_else(|| Obstacle::no_source("nothing names the container runtime", &[]))
+            .ok_or_else(|| Obstacle::no_source("the socket of the container runtime is unknown", &[]))
     }
 }

@@ -53,7 +53,7 @@ impl<'a> Planner<'a> {
         // A backup that the user has chosen may well be right, and what the configuration gives would lack its edits.
         let is_chosen = |source: &FileSource| source.kind == SourceKind::Backup && source.time.is_none();
         if let Some(same) = self.own_sources().find(|source| is_chosen(source) && is_rejected(source)) {
-            let help = "name an older backup. Without --from-backup, the manifest is made again, and may lose edits by hand";
+            let help = "name an older backup. Without --from-backup, the manifest is made again, and may lose manual edits";
             return Err(Obstacle::Refused {
                 reason: format!("{} has the same file", same.name),
                 help: help.into(),

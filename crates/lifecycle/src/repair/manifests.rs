@@ -53,8 +53,8 @@ impl Planner<'_> {
                     origin += &format!(", with {} of the other nodes", adopted.join(", "));
                 }
                 Some(match base {
-                    ManifestBase::File(_) | ManifestBase::Noted(_) => "later edits by hand are not known",
-                    ManifestBase::Configuration => "edits by hand and patches are not known",
+                    ManifestBase::File(_) | ManifestBase::Noted(_) => "later manual edits are not known",
+                    ManifestBase::Configuration => "manual edits and patches are not known",
                 })
             }
         };
@@ -90,7 +90,7 @@ impl Planner<'_> {
         match (rendered, &self.endpoint) {
             (None, _) => Err(Obstacle::no_source("the cluster's configuration has no local etcd", &[])),
             (Some(_), None) => {
-                Err(Obstacle::no_source("nothing says at which address this node's API server ran", &[]))
+                Err(Obstacle::no_source("the former address of this node's API server is unknown", &[]))
             }
             (Some(manifest), Some(_)) => Ok(manifest),
         }

@@ -96,7 +96,7 @@ pub async fn rejoin(context: Context<'_>, request: RejoinRequest<'_>) -> Result<
 /// Warns that reconciling has failed, and returns the task of repeating it.
 fn leave_unfinished(context: Context<'_>, error: &ReconcileError) -> Task {
     let reason = Diagnostic::of(error).one_line();
-    context.tell(Event::warning(format!("the cluster and this node do not fit each other yet: {reason}")));
+    context.tell(Event::warning(format!("the cluster and this node are not reconciled yet: {reason}")));
     let node = name_on_disk(context.host).unwrap_or_default();
     Task { node, reason: Task::UNFINISHED.into(), command: RECONCILE_COMMAND.into() }
 }

@@ -3,7 +3,7 @@
 # `stays` in its description. The first `helm` in $PATH is the judge, and the one that Kubewright runs.
 set -o pipefail
 shopt -s inherit_errexit
-CHANGES_NOTHING='All hosts are what the file says.'
+CHANGES_NOTHING='All hosts match the file.'
 # The resources that only controllers write.
 DERIVED='^(events|endpoints|endpointslices|ipaddresses|leases|pods|replicasets|controllerrevisions|certificatesigningrequests)$'
 

@@ -54,7 +54,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     };
     let trial = Trial::begin(&lab, &set.rootfs, &progress, (program, wanted), (NAME, 1, 2))?;
     trial.describe(|_| Listed::Present)?;
-    trial.apply("all hosts become a cluster", "All hosts are what the file says")?;
+    trial.apply("all hosts become a cluster", "All hosts match the file")?;
     trial.on_first("all nodes are Ready", READY)?;
     let campaign = Campaign { place: trial.place.join("bin"), trial: &trial };
     campaign.install()?;

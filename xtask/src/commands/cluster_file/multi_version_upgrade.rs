@@ -65,7 +65,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let size = (NAME, arguments.number(CONTROL_PLANES.name, 3)?, arguments.number(WORKERS.name, 4)?);
     let mut trial = Trial::begin(&lab, &set.rootfs, &progress, (program, wanted), size)?;
     trial.describe(|_| Listed::Present)?;
-    trial.apply("all hosts become a cluster", "All hosts are what the file says")?;
+    trial.apply("all hosts become a cluster", "All hosts match the file")?;
     trial.on_first("a ConfigMap for the client", "kubectl create configmap clock")?;
     let (Some(cp1), Some(client)) = (trial.machines.first(), trial.machines.last()) else {
         return Ok(ExitCode::FAILURE);
@@ -89,7 +89,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     expect("the budget is named", status == Some(PARTLY) && reason.is_some(), &said)?;
     progress.tell(reason.unwrap_or_default().trim());
     trial.on_first("the budget goes", "kubectl delete poddisruptionbudget guarded")?;
-    trial.apply(&format!("from {first} to {last}"), "All hosts are what the file says")?;
+    trial.apply(&format!("from {first} to {last}"), "All hosts match the file")?;
     let writes = writer.stop()?;
     progress.tell(&format!(
         "{} writes; the longest time without one: {:.1} s",

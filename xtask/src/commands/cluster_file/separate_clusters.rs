@@ -197,7 +197,7 @@ impl Street<'_> {
     /// Tries files that name a machine of the other cluster, or a machine of their own cluster under another name.
     fn mistake(&self) -> Result<(), Error> {
         const FOREIGN: &str = "it is a node of another cluster: its CA is";
-        const STRANGER: &str = "it is not known as a node of this cluster, so it is not cleaned";
+        const STRANGER: &str = "it is not known as a node of this cluster, so it is not reset";
         let older = self.read(OLDER)?;
         let ssh = |file: &str, name: &str| -> Result<String, Error> {
             let text = self.read(file)?;

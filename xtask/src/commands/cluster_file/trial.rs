@@ -177,7 +177,7 @@ impl<'a> Trial<'a> {
 
     /// Checks that `cluster apply` finds all hosts as the file describes them.
     pub fn nothing_to_do(&self) -> Result<(), Error> {
-        self.apply("once more, with nothing to do", "All hosts are what the file says.")
+        self.apply("once more, with nothing to do", "All hosts match the file.")
     }
 
     /// Runs a script on the first control-plane node.

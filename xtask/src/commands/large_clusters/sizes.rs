@@ -70,7 +70,7 @@ fn read(stand: &mut Stand<'_>, size: u32) -> Result<(), Error> {
         let runs = (0..RUNS).map(|_| measure(&first, &command)).collect::<Result<Vec<_>, _>>()?;
         let seconds = median(runs.iter().map(|run| run.seconds).collect());
         let mebibytes = median(runs.iter().map(|run| run.mebibytes).collect());
-        let failure = runs.iter().find(|run| run.status != 0 || run.output.contains("not seen: parts"));
+        let failure = runs.iter().find(|run| run.status != 0 || run.output.contains("not checked: parts"));
         let lines = runs.iter().map(|run| run.output.lines().count()).max().unwrap_or_default();
         let complaint = failure.map_or(String::new(), |run| format!("; {}", run.output.replace('\n', " / ")));
         let seen = format!("{seconds:.2} s, {mebibytes:.1} MiB, {lines} lines{complaint}");

@@ -87,7 +87,7 @@ const CUT_OFF: [Hostile; 2] = [
         what: "a firewall drops what comes to the kubelet",
         user: "root",
         script: "nft 'add table ip f; add chain ip f i { type filter hook input priority 0; }; add rule ip f i tcp dport 10250 drop'",
-        says: "TCP port 10250 (kubelet) cannot be reached from t1, t2, t3",
+        says: "TCP port 10250 (kubelet) is unreachable from t1, t2, t3",
     },
     Hostile {
         what: "the network drops large packets",

@@ -40,7 +40,7 @@ pub(super) fn refuse_unknown(silent: &[&str]) -> Result<(), FleetError> {
         return Ok(());
     }
     let message = format!(
-        "nobody knows whether the cluster has other control-plane nodes: its API server cannot be asked on {}",
+        "nobody knows whether the cluster has other control-plane nodes: its API server is unreachable on {}",
         silent.join(", ")
     );
     Err(refused(CODE, message, format!("start these machines; {ANYWAY}")))

@@ -105,7 +105,7 @@ impl<O: RestoreOperator> ClusterRestore<'_, O> {
         // On an empty host the backup's CA has come back, and the file may still have a later one.
         let ca_cert_hash = file.ca_cert_hash.clone().filter(|_| !data.record.is_founding);
         self.restore_nodes(&ClusterFile { ca_cert_hash, ..file.clone() }, data).map_err(|error| {
-            O::advise(error, &format!("The data is back, and is not replaced a second time; {REPEAT}"))
+            O::advise(error, &format!("The data is restored, and is not replaced a second time; {REPEAT}"))
         })
     }
 

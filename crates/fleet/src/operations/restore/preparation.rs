@@ -23,7 +23,7 @@ pub(super) fn advice(remains: &Remains, wish: &RestoreWish) -> String {
     match remains.halted().as_slice() {
         [] => advice,
         halted => format!(
-            "{advice}\nAn earlier run has halted the etcd members of {}. To give that run up: kubewright cluster restore {} abort",
+            "{advice}\nAn earlier run has halted the etcd members of {}. To abort that run: kubewright cluster restore {} abort",
             halted.join(", "),
             ShellWord::of(&wish.path)
         ),

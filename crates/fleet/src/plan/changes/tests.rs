@@ -85,7 +85,7 @@ fn a_network_is_updated_and_never_replaced() {
     let flannel = file("network: flannel", "");
     assert_eq!(remembers(check(&flannel, &with(Some("Flannel"), None), &[])).unwrap(), "flannel");
     check(&flannel, &with(None, Some("flannel")), &[]);
-    check(&flannel, &with(None, Some("")), &["set network to \"flannel\" (it is not set)"]);
+    check(&flannel, &with(None, Some("")), &["set network to \"flannel\" (currently not set)"]);
     let unknown = check(&flannel, &with(None, None), &["network is flannel, but the cluster has no"]);
     assert_eq!(remembers(unknown), None);
     let seen = with(Some("Flannel"), Some("flannel"));
@@ -105,7 +105,7 @@ fn a_running_network_keeps_its_variant_and_its_manager() {
     check(
         &file("network: calico-vxlan@v3.31.2", ""),
         &seen,
-        &["set network to \"calico-vxlan@v3.31.2\" (it is \"v3.31.0\")"],
+        &["set network to \"calico-vxlan@v3.31.2\" (currently \"v3.31.0\")"],
     );
     check(&file("network: calico", ""), &seen, &["network stays calico-vxlan (the file has calico)"]);
     seen.cluster.plugin_manager = Some("the Helm release calico".into());
@@ -118,7 +118,7 @@ fn a_running_network_keeps_its_variant_and_its_manager() {
 
 #[test]
 fn nodes_follow_another_load_balancer_only_if_the_file_has_changed() {
-    const SWITCH: &str = "reach the API servers at the endpoint of the file";
+    const SWITCH: &str = "switch to the new control-plane endpoint";
     let mut seen = cluster();
     seen.cluster.endpoint = Some("old:6443".into());
     check(&file("endpoint: old", ""), &seen, &[]);
@@ -147,12 +147,12 @@ fn a_proxy_follows_its_zone_and_keeps_its_virtual_address() {
     check(
         &moved,
         &seen,
-        &["set proxy.interface to \"eth1\" (it is not set); set proxy.zone to \"b\"", "set label"],
+        &["set proxy.interface to \"eth1\" (currently not set); set proxy.zone to \"b\"", "set label"],
     );
     check(
         &file("endpoint: proxy", ""),
         &seen,
-        &["reach the API servers", "endpoint keeps the virtual address"],
+        &["switch to the new control-plane endpoint", "endpoint keeps the virtual address"],
     );
     check(&file("endpoint: api", ""), &seen, &["endpoint needs no proxy"]);
 }
@@ -171,7 +171,7 @@ fn a_proxy_with_a_zone_learns_the_zones_of_new_api_servers() {
         Consequences::of_node(file, &file.hosts[0], &own, &[]).steps.iter().map(ToString::to_string).collect()
     };
     let (one, two) = (with("zone: a", ""), with("zone: a", "b"));
-    assert_eq!(steps(&one, &two), ["set proxy.apiServerZones to \"cp1=a,cp2=b\" (it is \"cp1=a\")"]);
+    assert_eq!(steps(&one, &two), ["set proxy.apiServerZones to \"cp1=a,cp2=b\" (currently \"cp1=a\")"]);
     assert_eq!(steps(&two, &with("zone: a", "c")).len(), 1);
     assert!(steps(&two, &two).is_empty() && steps(&two, &one).is_empty());
     assert!(steps(&with("", ""), &with("", "b")).is_empty());
@@ -186,7 +186,7 @@ fn an_addon_gets_its_sizes_and_keeps_them_if_the_file_drops_them() {
     seen.addons.unapplied =
         vec![UnappliedSize { size, reason: "scaler has set it".into(), help: String::new() }];
     let lines = [
-        "set addons.coredns.memory to \"340Mi\" (it is \"170Mi\")",
+        "set addons.coredns.memory to \"340Mi\" (currently \"170Mi\")",
         "addons.coredns.replicas stays 9 (the file has 5): scaler has set it",
     ];
     let remembered = check(&sized, &seen, &lines).remembered;
@@ -202,7 +202,7 @@ fn an_addon_gets_its_sizes_and_keeps_them_if_the_file_drops_them() {
 
 #[test]
 fn sizes_are_set_after_each_step_that_installs_an_addon() {
-    const SIZES: &str = "set the sizes of add-ons";
+    const SIZES: &str = "set the replicas and resources of add-ons";
     let sized = file("addons: [{name: coredns, memory: 340Mi}]", "");
     let mut seen = cluster();
     own(&mut seen).patches = altered("etcd.yaml", "1", "2");
@@ -233,7 +233,7 @@ fn a_kubelet_is_not_restarted_with_what_it_refuses() {
     own(&mut seen).arguments = altered("max-pods", "110", "200");
     own(&mut seen).fixed_arguments = altered(NODE_IP, "10.0.0.5", "10.0.0.6");
     let address = "internalAddress stays 10.0.0.5 (the file has 10.0.0.6)";
-    check(&file("", ""), &seen, &["set kubelet argument max-pods to \"200\" (it is \"110\")", address]);
+    check(&file("", ""), &seen, &["set kubelet argument max-pods to \"200\" (currently \"110\")", address]);
     let refused = file("", "kubeletExtraArgs: [{name: container-runtime, value: remote}]");
     check(&refused, &seen, &[address, "kubeletExtraArgs stay as they are: kubelet would not start"]);
 }

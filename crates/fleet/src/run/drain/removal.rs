@@ -36,7 +36,7 @@ impl Fleet<'_> {
                 return Err(error);
             }
             let message = format!(
-                "the host is not completely cleaned, because its container runtime does not start: {error}"
+                "the host is not completely reset, because its container runtime does not start: {error}"
             );
             (site.event)(&json!({ "event": "warning", "message": message, "unfinished": true }));
         }

@@ -177,7 +177,7 @@ pub(crate) async fn wait(
     match check_authorization(&api.client_of(host, &api_server.server).await?).await {
         Err(e) if health::is_healthy(&api_server, api, host).await => {
             context.tell(Event::warning(format!(
-                "it was not seen whether the scheduler and the controller manager reach the API server, which fails to review access: {}",
+                "it was not checked whether the scheduler and the controller manager reach the API server, which fails to review access: {}",
                 e.cause()
             )));
             Ok(())

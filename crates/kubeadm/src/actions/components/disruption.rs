@@ -79,7 +79,7 @@ impl Outage {
             }
             Some(match survey(&access::connect(context).await.ok()?).await.ok()?.voters() {
                 ..2 => Some("it has the only etcd member".to_owned()),
-                2 => Some("etcd has two members, and needs both".to_owned()),
+                2 => Some("etcd has two members, and loses its quorum without one".to_owned()),
                 _ => None,
             })
         };

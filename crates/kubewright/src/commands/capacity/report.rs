@@ -31,7 +31,7 @@ pub(super) fn text(facts: &Facts, wanted: u64, found: &Assessment) -> String {
     }
     let unchecked =
         (!found.unchecked.is_empty()).then(|| format!("not checked: {}\n", found.unchecked.join(", ")));
-    let unseen = facts.unseen.iter().map(|what| format!("not seen: {}\n", table::cell(what)));
+    let unseen = facts.unseen.iter().map(|what| format!("not checked: {}\n", table::cell(what)));
     parts.push(unchecked.into_iter().chain(unseen).collect());
     parts.retain(|part| !part.is_empty());
     parts.join("\n")

@@ -38,7 +38,7 @@ pub fn run_switch(command: &Command<'_>, is_signed: bool) -> Result<(), Failure>
         (
             "not every kubelet has a signed serving certificate yet",
             "for nodes with a self-signed certificate: kubewright certs kubelet-serving enable root@NODE ...; for others, see why \
-             their requests wait: kubewright certs kubelet-serving list",
+             their CSRs are pending: kubewright certs kubelet-serving list",
         )
     } else {
         (
@@ -101,7 +101,7 @@ pub fn run_approve(command: &Command<'_>) -> Result<(), Failure> {
     for request in decided.iter().filter(|request| request.state == RequestState::Pending) {
         command.remaining.add(format!("the CSR {} is not approved", name_of_others(&request.name)));
     }
-    let text = if decided.is_empty() { "No request is pending.\n" } else { "" };
+    let text = if decided.is_empty() { "No CSR is pending.\n" } else { "" };
     command.report(text, json!({ "result": "done" }));
     Ok(())
 }

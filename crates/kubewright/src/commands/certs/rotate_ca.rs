@@ -19,7 +19,7 @@ use crate::commands::{Command, Failure, wait};
 use crate::render::{self, document::Document, table};
 
 const COMMAND: &str = "kubewright certs rotate-ca";
-const NOT_UNDER_WAY: &str = "No rotation is under way.\n";
+const NOT_UNDER_WAY: &str = "No rotation is in progress.\n";
 /// A line names at most this many nodes.
 const MOST_NAMED: usize = 20;
 
@@ -113,7 +113,7 @@ fn report(
             report["certificateKey"] = key.map_or(Value::Null, Value::from);
             // The other commands are single steps, but `finish` stands for the end of the rotation.
             if matches!(command.invocation.task, Task::Certs(Certs::RotationFinish)) {
-                command.remaining.add(format!("the rotation is still under way; see: {COMMAND} status"));
+                command.remaining.add(format!("the rotation is still in progress; see: {COMMAND} status"));
             }
             ("under-way", next_step(&progress, key))
         }

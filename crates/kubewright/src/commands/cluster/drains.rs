@@ -10,7 +10,7 @@ use crate::render::table;
 /// The notes for findings.
 const NOTES: [(DrainEffect, &str); 6] = [
     (DrainEffect::Blocks, "these Pods block a drain, so this plan cannot run"),
-    (DrainEffect::Loses, "this data and these Pods are lost"),
+    (DrainEffect::Loses, "this plan deletes these volumes, or these Pods without a controller"),
     (
         DrainEffect::MayBlock,
         "these Pods may block a drain: it waits for a budget or a shutdown, but fails at once rather than lose a Pod or its data; \
@@ -39,7 +39,7 @@ pub(super) fn text(outlook: &DrainOutlook) -> String {
     }
     if let Some(reason) = &outlook.unknown {
         text.push_str(&format!(
-            "\nnote: what blocks a drain or is lost is unknown, because the cluster cannot be asked: {}\n",
+            "\nnote: it is unknown what blocks a drain or what it deletes, because the API request failed: {}\n",
             table::cell(reason)
         ));
     }

@@ -71,7 +71,7 @@ pub(super) fn outages(plan: &Plan, width: usize) -> String {
     } else {
         "during the restarts on these hosts"
     };
-    format!("\nnote: the API is unavailable {when}\n{}", lines.concat())
+    format!("\nnote: API downtime {when}\n{}", lines.concat())
 }
 
 /// Formats the notes of `cluster patch`, whose own lines say what restarts.
@@ -109,7 +109,7 @@ mod tests {
         let step = Step { changes, ..Step::new("w1", Action::UpgradeRuntime) };
         assert_eq!(
             steps(&Plan { steps: vec![step], ..Plan::default() }, 2),
-            "w1  set a to \"2\" (it is \"1\")\nw1  set b to \"4\" (it is \"3\")\n      drains the node\n"
+            "w1  set a to \"2\" (currently \"1\")\nw1  set b to \"4\" (currently \"3\")\n      drains the node\n"
         );
     }
 

@@ -12,7 +12,7 @@ use crate::render::table;
 pub(super) fn note(workers: &[OffWorker]) -> String {
     let line = |worker: &OffWorker| format!("  {}  {}\n", worker.host, table::cell(&worker.reason));
     let lines: String = workers.iter().map(line).collect();
-    if lines.is_empty() { lines } else { format!("\nnote: these workers are off, and are left out\n{lines}") }
+    if lines.is_empty() { lines } else { format!("\nnote: these workers are down, and are skipped\n{lines}") }
 }
 
 /// The workers as a field of a document.

@@ -126,7 +126,7 @@ impl Operator for Terminal<'_> {
 
     fn end(&self, (story, purpose): Self::Story, plan: &Plan, done: &[Step]) -> Value {
         let sentence = match purpose {
-            Purpose::Addresses => "All nodes use the addresses of the file",
+            Purpose::Addresses => "All nodes use the new addresses",
             Purpose::WholeFile => all_is_well(plan),
             Purpose::PartOfCommand => "These steps are done",
         };

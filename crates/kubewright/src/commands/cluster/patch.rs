@@ -78,7 +78,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let sentence = if work.plan.left_out.is_empty() {
         "The hosts are patched"
     } else {
-        "The hosts that were reached are patched"
+        "The reachable hosts are patched"
     };
     let mut report = story.end(&outcome.conclude(&file, &work.plan)?, sentence);
     report["hosts"] = json!(work.prospects);

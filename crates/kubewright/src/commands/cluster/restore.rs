@@ -36,7 +36,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let steps = restore.abort(&file, &wish)?;
     let (text, result) = match steps.as_slice() {
         [] => ("No etcd member is halted.\n", "already-done"),
-        _ => ("The restore was given up. The etcd members are starting with their former data.\n", "done"),
+        _ => ("The restore was aborted. The etcd members are starting with their former data.\n", "done"),
     };
     command.report(text, json!({ "result": result, "changed": !steps.is_empty(), "done": steps }));
     Ok(())
@@ -81,7 +81,7 @@ fn report(
 /// Whether the word `abort` follows the file.
 fn gives_up(command: &Command<'_>) -> Result<bool, Failure> {
     let help =
-        "to resume a restore, run its command again. To give it up: kubewright cluster restore FILE abort";
+        "to resume a restore, run its command again. To abort it: kubewright cluster restore FILE abort";
     match operands(command) {
         [word] if word == "abort" => Ok(true),
         [_, ..] => Err(usage("only the word abort may follow the file", help)),
@@ -110,10 +110,7 @@ fn wish(
         (PRACTICE, RECOVER, "--practice needs empty hosts, and --recover the data of surviving ones"),
     ];
     if gives_up && flags.bool(RECOVER) {
-        return Err(usage(
-            "abort only gives up a restore, and --recover begins one",
-            "leave out one of them",
-        ));
+        return Err(usage("abort only cancels a restore, and --recover begins one", "leave out one of them"));
     }
     if let Some((.., reason)) =
         conflicts.iter().find(|(one, other, _)| flags.bool(*one) && flags.bool(*other))

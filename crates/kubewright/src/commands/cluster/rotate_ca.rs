@@ -133,7 +133,7 @@ fn ending(replacement: Option<Replacement>, file: &str) -> (String, Value) {
         summary.add_to(&mut fields);
         text = summary.text();
     }
-    (text + "No rotation is under way any more.\n", fields)
+    (text + "No rotation is in progress any more.\n", fields)
 }
 
 fn report(command: &Command<'_>, file: &str, end: RotationEnd) -> Result<(), Failure> {

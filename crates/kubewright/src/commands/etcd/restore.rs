@@ -90,7 +90,7 @@ pub fn run_reconcile(command: &Command<'_>) -> Result<(), Failure> {
     };
     let tasks = wait(finish(command.context, keys.as_ref()))?.map_err(|e| Failure::of(&e))?;
     let verdict = if tasks.is_empty() {
-        "The cluster and this node fit each other."
+        "The cluster and this node are reconciled."
     } else {
         "The cluster is reconciled in part."
     };

@@ -51,7 +51,7 @@ pub(super) fn resume(command: &Command<'_>) -> Result<(), Failure> {
 
 pub(super) fn abort(command: &Command<'_>) -> Result<(), Failure> {
     let was_there = wait(patch::abort(command.context))?.map_err(|e| Failure::of(&e))?;
-    let text = if was_there { "The patch is given up.\n" } else { "No patch is under way.\n" };
+    let text = if was_there { "The patch is aborted.\n" } else { "No patch is in progress.\n" };
     command.report(
         text,
         json!({ "result": if was_there { "done" } else { "already-done" }, "changed": was_there }),
@@ -61,7 +61,7 @@ pub(super) fn abort(command: &Command<'_>) -> Result<(), Failure> {
 
 fn report(command: &Command<'_>, stage: Option<&Stage>, outcome: Option<&PatchOutcome>) {
     let (text, result) = match stage {
-        None => ("No patch is under way.\n", "already-done"),
+        None => ("No patch is in progress.\n", "already-done"),
         Some(Stage::Rebooting) => ("This node reboots now, and uncordons itself once it works.\n", "done"),
         Some(_) => ("This node is patched.\n", "done"),
     };
@@ -131,9 +131,9 @@ mod tests {
             Vec::from_iter(add_outcome(&mut report, "w1", &outcome, 3).lines()),
             [
                 "w1   restarted: cron.service, ssh.service",
-                "     note: replaced code still runs in containerd.service (the node depends on that)",
-                "     note: replaced code still runs in session-3.scope [bash] (no restart of a service ends that)",
-                "     note: to end all replaced code, patch with --reboot always",
+                "     note: old libraries or binaries are still used by containerd.service (the node depends on that)",
+                "     note: old libraries or binaries are still used by session-3.scope [bash] (only a reboot replaces them)",
+                "     note: to restart everything that uses old libraries, patch with --reboot always",
             ]
         );
         assert_eq!(report, expected);

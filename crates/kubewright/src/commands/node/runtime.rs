@@ -89,7 +89,7 @@ fn report_interrupted(command: &Command<'_>, outcome: Option<&RuntimeOutcome>) {
     match outcome {
         Some(outcome) => report(command, outcome),
         None => command.report(
-            "No change of containerd is under way.\n",
+            "No change of containerd is in progress.\n",
             json!({ "result": "already-done", "changed": false }),
         ),
     }

@@ -16,7 +16,7 @@ pub(super) fn lines(status: &Status, now: Timestamp) -> Vec<(&'static str, Strin
         Vec::from_iter(status.backups.iter().map(|copies| ("Backups", line_of_schedule(copies, now))));
     let of_cluster = situation.policy().filter(|_| situation.own.is_none());
     let line = |policy: &BackupPolicy| match situation.senders().as_slice() {
-        [] => format!("wanted in {}, but no node sends them", policy.to),
+        [] => format!("configured for {}, but no node sends them", policy.to),
         senders => format!("sent to {} by {}; not checked from here", policy.to, senders.join(", ")),
     };
     lines.extend(of_cluster.map(|policy| ("Backups", table::cell(&line(policy)).to_string())));
@@ -71,7 +71,7 @@ fn line_of_drill(copies: &Copies, now: Timestamp) -> String {
             (Verdict::Failed(_), _) => format!("failed {} ago", age(*time)),
             (Verdict::NotRun(_), None) => format!("could not run {} ago", age(*time)),
             (Verdict::NotRun(_), Some(since)) => {
-                format!("put off for {}, for lack of disk space", age(*since))
+                format!("postponed for {}, for lack of disk space", age(*since))
             }
         },
     )
@@ -84,12 +84,12 @@ pub(super) fn metrics(copies: &Copies) -> [(&'static str, &'static str, Option<i
     [
         (
             "backup_target_up",
-            "Whether the target of the backups lists its copies.",
+            "Whether the target of the backups can be listed.",
             Some(copies.unreachable.is_none().into()),
         ),
         (
             "backup_seconds",
-            "When the newest known copy was made, in Unix time; 0 if there is none.",
+            "When the newest known backup was taken, in Unix time; 0 if there is none.",
             Some(copies.newest.map_or(0, Timestamp::as_second)),
         ),
         (
@@ -102,7 +102,7 @@ pub(super) fn metrics(copies: &Copies) -> [(&'static str, &'static str, Option<i
             "Whether the newest backup could not be read back, or a restore on empty hosts would refuse it.",
             Some((copies.is_newest_unusable || copies.is_newest_unchecked).into()),
         ),
-        ("backup_interval_seconds", "The time between two copies.", every),
+        ("backup_interval_seconds", "The interval between two backups.", every),
         (
             "drill_seconds",
             "When the last drill began, in Unix time.",

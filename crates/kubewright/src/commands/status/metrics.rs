@@ -20,8 +20,16 @@ pub(super) fn metrics(diagnosis: &Diagnosis, now: Timestamp) -> String {
     let one = |value: i64| vec![(String::new(), value)];
     let errors = diagnosis.causes.iter().filter(|cause| cause.fault.is_error()).count();
     let labelled = |label: &str, value: &str| format!("{{{label}=\"{}\"}}", escape(value));
-    metric("errors", "Things that are broken.", one(i64::try_from(errors).unwrap_or(i64::MAX)));
-    metric("notes", "Other things that need attention.", one((diagnosis.causes.len() - errors) as i64));
+    metric(
+        "errors",
+        "The errors that `kubewright doctor` reports.",
+        one(i64::try_from(errors).unwrap_or(i64::MAX)),
+    );
+    metric(
+        "notes",
+        "The notes that `kubewright doctor` reports.",
+        one((diagnosis.causes.len() - errors) as i64),
+    );
     metric("api_up", "Whether the API server responds.", one(found.cluster.is_ok().into()));
     if let Ok(view) = &found.cluster {
         let ready = view

@@ -135,13 +135,13 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
     lines.extend(backups::lines(found, now));
     let Summary { features, under_way, .. } = (&found.situation).into();
     let features = Vec::from_iter(features.iter().map(|name| feature_in_words(name).to_owned()));
-    for (name, list) in [("Features", features), ("Under way", under_way)] {
+    for (name, list) in [("Features", features), ("In progress", under_way)] {
         lines.extend((!list.is_empty()).then(|| (name, table::cell(&list.join(", ")))));
     }
     let rows: String = lines.iter().map(|(name, text)| format!("{name}\t{text}\n")).collect();
     let gap = if nodes.is_empty() { "" } else { "\n" };
     let unseen: String =
-        diagnosis.unseen.iter().map(|what| format!("not seen: {}\n", table::cell(what))).collect();
+        diagnosis.unseen.iter().map(|what| format!("not checked: {}\n", table::cell(what))).collect();
     format!("{}{gap}{nodes}\n{}{unseen}", table::align(&rows), attention(&diagnosis.causes, detail))
 }
 

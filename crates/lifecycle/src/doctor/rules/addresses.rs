@@ -34,7 +34,7 @@ fn twin(look: &Look<'_>) -> Vec<Fault> {
         return Vec::new();
     };
     let message =
-        format!("another machine runs as node {name}, at {address}: one of the two is a copy of the other");
+        format!("another machine runs as node {name}, at {address}: one of the two is a clone of the other");
     let stop = Step::decision("stop the kubelet, so that the two do not run the same Pods")
         .running("systemctl disable --now kubelet");
     let reset =
@@ -42,7 +42,7 @@ fn twin(look: &Look<'_>) -> Vec<Fault> {
     let join =
         Step::decision("to make it a node, give it a host name and a machine ID of its own, and join it");
     let check = Step::inspection(
-        "then see whether the copy has left its address in the cluster",
+        "then see whether the clone has left its address in the cluster",
         "kubewright doctor",
     );
     vec![
@@ -127,7 +127,7 @@ fn lost_by_flannel(look: &Look<'_>, network: &NetworkFacts) -> Option<Fault> {
         );
     }
     let step = readdress(
-        Step::decision("unless this machine is a copy of the node, move the node to its address"),
+        Step::decision("unless this machine is a clone of the node, move the node to its address"),
         network,
         lost,
     );

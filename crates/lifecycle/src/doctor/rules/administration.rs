@@ -67,7 +67,7 @@ fn refused(look: &Look<'_>) -> Vec<Fault> {
         return Vec::new();
     }
     let message =
-        format!("the cluster at {server} cannot be asked with {}", look.status.kubeconfig.display());
+        format!("the cluster at {server} cannot be accessed with {}", look.status.kubeconfig.display());
     vec![
         Fault::effect(Part::Administration, Code("doctor.kubeconfig"), message)
             .seen(reason)

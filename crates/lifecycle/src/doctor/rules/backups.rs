@@ -92,7 +92,7 @@ fn senders(look: &Look<'_>) -> Vec<Fault> {
         Fault::cause(
             Part::Administration,
             BACKUPS,
-            format!("the cluster wants backups in {}, and no node sends them", policy.to),
+            format!("backups are configured for {}, and no node sends them", policy.to),
         )
         .seen_if(policy.key_fingerprint.as_ref().map(|key| format!("their key has the fingerprint {key}")))
         .advise(
@@ -165,14 +165,14 @@ fn copies_of(look: &Look<'_>, copies: &Copies, send: &str) -> Vec<Fault> {
             "the newest backup in {place} could not be read back, so it may be of no use, and none is deleted"
         ))
     } else if silence.is_some() {
-        Fault::note(Part::Administration, BACKUPS, format!("{place} does not say which backups it has"))
+        Fault::note(Part::Administration, BACKUPS, format!("{place} cannot be listed"))
     } else {
         return Vec::new();
     };
     vec![
         fault
             .seen_if(silence)
-            .inspect("read the timer's messages", "journalctl -u kubewright-etcd-backup -n 50 --no-pager")
+            .inspect("read the timer's log", "journalctl -u kubewright-etcd-backup -n 50 --no-pager")
             .repair("send a backup now, or see why that fails", send),
     ]
 }
@@ -199,13 +199,13 @@ fn keys_of(look: &Look<'_>, copies: &Copies) -> Vec<Fault> {
             }
             Some(key) => note(format!("backups that need the former key {key} stay at the target: {count}"))
                 .advise(
-                    Step::decision("keep that key, or give them up")
+                    Step::decision("keep that key, or delete them")
                         .running(format!("kubewright etcd snapshot delete --key-fingerprint {key}")),
                 ),
             None => note(format!("backups that need another key than {own} stay at the target: {count}"))
                 .advise(with_blanks(
                     Step::decision(
-                        "keep that key, or give them up by the names in `kubewright etcd snapshot list`",
+                        "keep that key, or delete them by the names in `kubewright etcd snapshot list`",
                     ),
                     "kubewright etcd snapshot delete NAME",
                 )),
@@ -232,9 +232,9 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
     };
     if let (Some(since), Verdict::NotRun(reason)) = (put_off_since, verdict) {
         let message = if is_overdue(since) {
-            format!("drills have been put off for {}, so newer backups are untested", age(*since, look.now))
+            format!("drills have been postponed for {}, so newer backups are untested", age(*since, look.now))
         } else {
-            "the last drill was put off for lack of disk space".into()
+            "the last drill was postponed for lack of disk space".into()
         };
         let fault = Fault::note(Part::Administration, code, message).seen(reason);
         return vec![fault.decide("free space on that file system").repair("then run a drill", DRILL)];
@@ -261,7 +261,7 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
 fn room_for_restore(look: &Look<'_>) -> Vec<Fault> {
     let drill = look.status.backups.first().and_then(|copies| copies.drill.as_ref());
     let Some(reason) = drill.and_then(|drill| drill.lacking_room.as_ref()) else { return Vec::new() };
-    let message = "at its last drill, this host lacked the room to restore the backup";
+    let message = "at its last drill, this host lacked the disk space to restore the backup";
     let fault = Fault::note(Part::Administration, DRILL_CODE, message).seen(reason);
     vec![fault.decide("free space on that file system").repair("then run a drill", DRILL)]
 }

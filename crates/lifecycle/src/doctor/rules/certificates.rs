@@ -197,7 +197,7 @@ fn untimely(look: &Look<'_>) -> Vec<Fault> {
             };
             let message = format!("certificates have expired: {}", list(expired));
             let fault = Fault::cause(part, Code("doctor.certificate-expired"), message)
-                .seen(format!("the first one ended {first}, and it is {now} here"))
+                .seen(format!("the first one expired {first}, and it is {now} here"))
                 .advise(step);
             found.push(Fault { fix, ..fault });
         }
@@ -219,11 +219,11 @@ fn ending(look: &Look<'_>) -> Vec<Fault> {
 fn early(used: &[UsedCertificate], now: Timestamp) -> Option<Fault> {
     let first = used.iter().filter(|one| one.certificate.not_before() > now);
     let first = first.max_by_key(|one| one.certificate.not_before())?;
-    let message = format!("the clock of this machine is slow: {} is not valid yet", first.path.display());
+    let message = format!("the clock of this machine is behind: {} is not valid yet", first.path.display());
     Some(
         Fault::cause(Part::Machine, Code("doctor.clock"), message)
             .seen(format!("it is valid from {}, and it is {now} here", first.certificate.not_before()))
-            .inspect("see the clock, and whether a time server sets it", "timedatectl")
+            .inspect("check the clock, and whether NTP is active", "timedatectl")
             .decide("set the clock")
             .advise(
                 Step::alternative("or, if the clock is right, issue the certificates again")
@@ -341,7 +341,7 @@ fn nameless(look: &Look<'_>) -> Vec<Fault> {
         Step::decision("unless they are the control-plane endpoint, add them to apiServer.certSANs in the ConfigMap kubeadm-config")
     });
     let names = lacking.join(", ");
-    let message = format!("the API server's certificate {path} lacks names that its clients use: {names}");
+    let message = format!("the API server's certificate {path} lacks SANs that its clients use: {names}");
     vec![
         Fault::cause(Part::ApiServer, Code("doctor.certificate-names"), message)
             .advise_all(configure)

@@ -125,18 +125,18 @@ fn webhooks(look: &Look<'_>) -> Vec<Fault> {
             let until_then = Step::alternative("or let changes pass until then").running(delete);
             (
                 "which has no Pod that is ready",
-                [Step::decision(format!("start the program behind {service}")), until_then],
+                [Step::decision(format!("start the Pods behind {service}")), until_then],
             )
         } else {
-            let removed = Step::decision("if the program of this webhook was removed, delete the webhook")
+            let removed = Step::decision("if the server of this webhook was uninstalled, delete the webhook")
                 .running(delete);
-            ("which does not exist", [removed, Step::alternative("or install the program again")])
+            ("which does not exist", [removed, Step::alternative("or install the server again")])
         };
-        let reason = format!("{configuration} asks Service {service}, {state}");
+        let reason = format!("{configuration} calls Service {service}, {state}");
         let fault = if *is_for_pods {
-            Fault::cause(Part::Node, code, format!("no new Pods can be made: {reason}"))
+            Fault::cause(Part::Node, code, format!("no new Pods can be created: {reason}"))
         } else {
-            Fault::note(Part::Pods, code, format!("some changes are refused: {reason}"))
+            Fault::note(Part::Pods, code, format!("some API requests are rejected: {reason}"))
         };
         fault.advise_all(steps)
     };
@@ -221,7 +221,7 @@ fn requests(look: &Look<'_>) -> Vec<Fault> {
     );
     vec![
         Fault::note(Part::Node, Code("doctor.requests"), message).advise(
-            Step::repair("check and approve their requests", "kubewright certs kubelet-serving approve")
+            Step::repair("check and approve their CSRs", "kubewright certs kubelet-serving approve")
                 .on(StepPlace::ControlPlane),
         ),
     ]

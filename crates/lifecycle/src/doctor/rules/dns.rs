@@ -42,15 +42,19 @@ fn switched_off(look: &Look<'_>) -> Vec<Fault> {
     let code = Code("doctor.dns-off");
     match named(&objects.deployments, "coredns") {
         Some(None) if is_ours && !all.clone().any(of_others) => vec![
-            Fault::cause(Part::Dns, code, "CoreDNS is missing, so Pods find no Service by name")
+            Fault::cause(Part::Dns, code, "CoreDNS is missing, so Pods cannot resolve the names of Services")
                 .advise(recreate_addon("coredns")),
         ],
         Some(Some(deployment)) if deployment["spec"]["replicas"] == 0 => vec![
-            Fault::cause(Part::Dns, code, "CoreDNS is scaled to zero, so Pods find no Service by name")
-                .repair(
-                    "start it again",
-                    "kubectl --namespace kube-system scale deployment coredns --replicas 2",
-                ),
+            Fault::cause(
+                Part::Dns,
+                code,
+                "CoreDNS is scaled to zero, so Pods cannot resolve the names of Services",
+            )
+            .repair(
+                "start it again",
+                "kubectl --namespace kube-system scale deployment coredns --replicas 2",
+            ),
         ],
         _ => Vec::new(),
     }
@@ -173,8 +177,9 @@ fn resolver(look: &Look<'_>) -> Vec<Fault> {
             Fault::cause(Part::Dns, Code("doctor.resolver"), message).decide(add).advise(restart_pods()),
         ];
     }
-    let message =
-        format!("{path} sends CoreDNS back to itself: its name servers are addresses of the machine itself");
+    let message = format!(
+        "{path} makes a forwarding loop in CoreDNS: its name servers are addresses of the machine itself"
+    );
     vec![
         Fault::cause(Part::Dns, Code("doctor.resolver"), message)
             .advise_all(use_other_resolver(look, path))

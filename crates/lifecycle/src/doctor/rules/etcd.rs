@@ -130,7 +130,7 @@ fn members(look: &Look<'_>) -> Vec<Fault> {
         })
         .collect();
     if !etcd.has_quorum() {
-        let message = "etcd has lost its majority, so the cluster cannot be changed";
+        let message = "etcd has lost its quorum, so the cluster cannot be changed";
         found.push(
             Fault::effect(Part::Etcd, Code("doctor.etcd-no-majority"), message)
                 .slowness_if(etcd.unanswering().iter().all(is_slow))

@@ -102,7 +102,7 @@ pub fn advice(plan: &RepairPlan) -> Vec<Step> {
     };
     let exactly = plan
         .gains_by_backup()
-        .then(|| from_backup(Step::alternative("or use a backup, which also has the edits by hand")));
+        .then(|| from_backup(Step::alternative("or use a backup, which also has the manual edits")));
     [Step::repair("restore what is lost", command)].into_iter().chain(exactly).collect()
 }
 

@@ -36,13 +36,13 @@ fn unchecked(look: &Look<'_>) -> Vec<Fault> {
         if look.node.as_ref() != Some(name) || !look.function.has_started_pod() {
             look.failed.add(
                 format_args!("whether {name} works since its last change"),
-                "it has not passed its check",
+                "it has not passed the smoke test",
             );
         }
         Fault::note(
             Part::Node,
             NOT_WORKING,
-            format!("node {name} has not passed its check since its last change"),
+            format!("node {name} has not passed the smoke test since its last change"),
         )
         .on(name)
         .decide(Function::Checked.advice())

@@ -85,7 +85,7 @@ fn of_kubectl(look: &Look<'_>) -> Option<Fault> {
     } else if let Some(end) = expiry {
         let message = format!("kubectl does not work: the certificate in {user_file} has expired");
         let fault = cause(Code("doctor.kubeconfig-expired"), message);
-        (fault.seen(format!("it ended {end}, and it is {} here", look.now)), &own.user_file)
+        (fault.seen(format!("it expired {end}, and it is {} here", look.now)), &own.user_file)
     } else if let KubectlAnswer::Refused(reason) = &own.answer {
         let message = format!("kubectl does not work: the credentials in {user_file} are not accepted");
         (cause(Code("doctor.kubeconfig"), message).seen(reason), &own.user_file)

@@ -196,7 +196,7 @@ fn renamed(look: &Look<'_>) -> Vec<Fault> {
     // The original of a copy may be switched off, or behind a firewall.
     let rule_out_copy = (!look.whereabouts.is_confirmed).then(|| {
         Step::decision(format!(
-            "if this machine is a copy of node {known}, disconnect it from the network, reset it, and join it under its own name. Continue only if it is that node"
+            "if this machine is a clone of node {known}, disconnect it from the network, reset it, and join it under its own name. Continue only if it is that node"
         ))
     });
     let fault =
@@ -230,8 +230,7 @@ fn failing(look: &Look<'_>) -> Vec<Fault> {
     let lines: Vec<&str> = journal.lines().collect();
     let given = administrator_flags::lines(look.host).into_iter().next();
     let given = given.map(|(path, line)| format!("{} has: {line}", path.display()));
-    let fault =
-        Fault::effect(Part::Kubelet, Code("doctor.kubelet-failing"), "the kubelet does not run as it should");
+    let fault = Fault::effect(Part::Kubelet, Code("doctor.kubelet-failing"), "the kubelet is unhealthy");
     vec![
         on(look, fault)
             .seen_if(evidence::telling(&lines).map(|line| format!("it logged: {line}")))

@@ -127,7 +127,7 @@ fn forwarding(look: &Look<'_>) -> Vec<Fault> {
     if wrong.iter().all(|it| it.name != parameter) {
         return Vec::new();
     }
-    let message = "the kernel of this machine forwards no packets, so its Pods reach no others";
+    let message = "IP forwarding is off on this machine, so its Pods reach no others";
     let fault =
         Fault::cause(Part::PodNetwork, Code("doctor.forwarding"), message).seen(format!("{parameter} = 0"));
     let advertised = wrong.iter().filter(|it| it.is_of_router_advertisements());

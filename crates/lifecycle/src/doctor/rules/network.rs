@@ -104,8 +104,7 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
             not_ready.map(|condition| not_loaded(look, &path).on(node).seen(&condition.message)),
         );
     }
-    let message =
-        format!("the network program {} is missing, so new Pods get no addresses", missing.join(", "));
+    let message = format!("the CNI plugin {} is missing, so new Pods get no addresses", missing.join(", "));
     // With packages, `node prepare` does not restore the files of one that is installed.
     let download = matches!(is_kubelet_packaged(look.host), Ok(false)).then(|| {
         Step::alternative("or install the plugins of the project").running(prepare_command(look.host))
@@ -243,7 +242,7 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
         let fault = || {
             let message = "kube-proxy is missing, so Pods do not reach Services";
             Fault::cause(Part::Proxy, code, message)
-                .seen("its ConfigMap is there, its DaemonSet is not")
+                .seen("its ConfigMap exists, but its DaemonSet does not")
                 .advise(recreate_addon("kube-proxy"))
                 .advise(
                     Step::alternative("or, if something else serves Services, end this error")
@@ -257,7 +256,7 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
     let is_new = proxy["metadata"]["generation"].as_u64() > Some(count("observedGeneration"));
     let (wanted, ready) = (count("desiredNumberScheduled"), count("numberReady"));
     if wanted == 0 && !is_new && !may_replace_proxy(look) {
-        let message = "kube-proxy is not meant for any node, so Pods do not reach Services";
+        let message = "the DaemonSet kube-proxy selects no node, so Pods do not reach Services";
         return vec![
             Fault::cause(Part::Proxy, code, message).advise(
                 Step::decision("correct its nodeSelector")

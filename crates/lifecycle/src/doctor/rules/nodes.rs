@@ -131,7 +131,7 @@ fn pressures(look: &Look<'_>) -> Vec<Fault> {
         Fault::cause(Part::Node, Code("doctor.node-pressure"), message)
             .on(&node.name)
             .advise(describe(look, &node.name))
-            .decide("free what is short")
+            .decide("free that resource on the node")
     };
     visible(look).iter().flat_map(|node| node.pressures.iter().map(move |it| fault(node, it))).collect()
 }
@@ -140,7 +140,7 @@ fn cordons(look: &Look<'_>) -> Vec<Fault> {
     let cordoned = nodes(look).iter().filter(|node| node.is_cordoned);
     let fault = |node: &Node| {
         let name = &node.name;
-        let message = format!("node {name} gets no new Pods");
+        let message = format!("node {name} is cordoned, so it gets no new Pods");
         let fault = Fault::note(Part::Node, Code("doctor.node-cordoned"), message).on(name);
         if node.is_in_maintenance {
             let finish = "Kubewright has cordoned it, and uncordons it when that command ends. If it has failed, find out why";
@@ -256,9 +256,8 @@ fn node_ip_on_windows(look: &Look<'_>, names: &[&str]) -> &'static str {
 fn unreachable(look: &Look<'_>) -> Vec<Fault> {
     let unreachable = look.objects.iter().flat_map(|objects| &objects.unreachable);
     let fault = |(name, address): &(String, String)| {
-        let message = format!(
-            "the kubelet of node {name} cannot be reached at {address}, so `kubectl logs` fails there"
-        );
+        let message =
+            format!("the kubelet of node {name} is unreachable at {address}, so `kubectl logs` fails there");
         Fault::effect(Part::Node, Code("doctor.node-unreachable"), message).on(name).decide(format!(
             "if that node was just reset or switched off, wait a minute. Otherwise let the firewall pass port 10250; or, if others do not reach this address, add --node-ip=ADDRESS to KUBELET_EXTRA_ARGS \
              on that node{}",

@@ -45,7 +45,7 @@ fn ended_while_starting(look: &Look<'_>) -> Vec<Fault> {
             view.component.manifest()
         );
         let fault = Fault::cause(part_of(view.component), Code("doctor.startup-limit"), message)
-            .seen(format!("it was ended {} s after its start", lived.as_secs()));
+            .seen(format!("it was killed {} s after its start", lived.as_secs()));
         Some(on(look, fault).decide(help))
     };
     look.components.iter().filter_map(fault).collect()

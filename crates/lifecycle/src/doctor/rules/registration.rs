@@ -56,7 +56,7 @@ fn cut_off(look: &Look<'_>) -> Option<Fault> {
         )
     });
     let leave = is_missing.then(|| {
-        Step::alternative("or, if the node was removed on purpose, clean this machine")
+        Step::alternative("or, if the node was removed on purpose, reset this machine")
             .running("kubewright reset")
     });
     Some(fault.on(name).seen_if(logged).advise_all(mark).advise_all(read_log).advise_all(leave))

@@ -185,7 +185,7 @@ fn failing(look: &Look<'_>) -> Vec<Fault> {
         }
         let does = match &view.container {
             Some(_) if view.is_running() => "does not respond",
-            Some(_) => "ends after each start",
+            Some(_) => "is in a crash loop",
             None if look.runtime.is_ok() => "has not been started",
             None => "does not run",
         };

@@ -70,14 +70,12 @@ fn kubelet(look: &Look<'_>) -> Vec<Fault> {
         // Windows stops the kubelet together with the container runtime, so this may be a consequence.
         (Some((message, step)), _) => Fault::effect(Part::Kubelet, Code("doctor.windows-service"), message)
             .advise(step)
-            .inspect("if the kubelet ends again, read its log", log),
-        (None, Some(complaint)) => Fault::effect(
-            Part::Kubelet,
-            Code("doctor.kubelet-failing"),
-            "the kubelet does not run as it should",
-        )
-        .seen(&complaint.reason)
-        .inspect("read its log", log),
+            .inspect("if the kubelet exits again, read its log", log),
+        (None, Some(complaint)) => {
+            Fault::effect(Part::Kubelet, Code("doctor.kubelet-failing"), "the kubelet is unhealthy")
+                .seen(&complaint.reason)
+                .inspect("read its log", log)
+        }
         (None, None) => return Vec::new(),
     };
     vec![on(look, fault)]

@@ -27,7 +27,7 @@ fn what_a_policy_explains_or_was_not_tried_is_not_seen() {
         found(&[(Function::Dns, outcome)])(&mut case);
         let (faults, lines) = diagnosis(case);
         assert_eq!(faults, []);
-        let verdict = "No fault was found, but this was not seen: whether cluster DNS resolves names.";
+        let verdict = "No fault was found, but this was not checked: whether cluster DNS resolves names.";
         assert_eq!(unseen::verdict(&lines), verdict);
     }
 }
@@ -47,6 +47,6 @@ fn a_users_daemon_set_is_a_note_and_differing_cgroup_drivers_explain_dns() {
 fn a_node_that_has_not_passed_its_check_is_not_called_fine() {
     let mut case = healthy();
     case.status.cluster.as_mut().unwrap().nodes[1].is_unchecked = true;
-    let verdict = "No fault was found, but this was not seen: whether b works since its last change.";
+    let verdict = "No fault was found, but this was not checked: whether b works since its last change.";
     assert_eq!(unseen::verdict(&diagnosis(case).1), verdict);
 }

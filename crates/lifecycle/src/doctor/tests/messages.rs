@@ -32,8 +32,8 @@ fn a_webhook_without_a_service_is_told_from_one_without_pods() {
         case.objects.dead_webhooks = vec![Webhook { configuration, service, has_service, is_for_pods: true }];
         faults(case).remove(0).message
     };
-    assert!(said(false).ends_with("asks Service n/policy, which does not exist"));
-    assert!(said(true).ends_with("asks Service n/policy, which has no Pod that is ready"));
+    assert!(said(false).ends_with("calls Service n/policy, which does not exist"));
+    assert!(said(true).ends_with("calls Service n/policy, which has no Pod that is ready"));
 }
 
 #[test]

@@ -66,7 +66,7 @@ fn nothing_is_broken_only_if_everything_was_seen() {
         assert_eq!(faults, []);
         unseen::verdict(&lines)
     };
-    let not_seen = |subject: &str| format!("No fault was found, but this was not seen: {subject}.");
+    let not_seen = |subject: &str| format!("No fault was found, but this was not checked: {subject}.");
     assert_eq!(verdict(|_| ()), "Nothing is broken.");
     assert_eq!(
         verdict(|case| case.status.situation.unseen = vec!["the keys: no response".into()]),

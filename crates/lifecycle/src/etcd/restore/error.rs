@@ -238,7 +238,7 @@ impl Explain for RestoreError {
             Self::NoAuthority { .. } | Self::OtherAuthorityKey { .. } | Self::OtherSavedAuthority { .. } => {
                 "use another backup, or the .pki file that was saved with this snapshot".into()
             }
-            Self::OtherFile { .. } => "if nothing on this machine is needed any more, clean it up first: \
+            Self::OtherFile { .. } => "if nothing on this machine is needed any more, reset it first: \
                  kubewright reset. If that keeps the file, move it away".into(),
             Self::NoCluster => "choose a snapshot that was saved without --events; to restore events, add --force on a host of their etcd".into(),
             Self::OtherCluster { .. } => "if the CA was replaced after the snapshot was taken, add --force".into(),

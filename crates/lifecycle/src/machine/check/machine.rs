@@ -63,7 +63,7 @@ pub(super) fn clock(host: &dyn Observe) -> Fact {
     let (found, remark) = match said.as_deref() {
         Some("yes") => (CheckResult::Text("synchronized".into()), None),
         Some("no") => {
-            let remark = Remark::new(HostReadiness::Note, "no time server keeps the clock right")
+            let remark = Remark::new(HostReadiness::Note, "NTP is not active, so the clock may drift")
                 .fixed_by("install chrony or turn on systemd-timesyncd: timedatectl set-ntp true");
             (CheckResult::Text("not synchronized".into()), Some(remark))
         }

@@ -38,7 +38,7 @@ fn iptables(look: &Look<'_>) -> Result<Fact, HostError> {
     let name = program.as_ref().and_then(|path| path.file_name()).map(|name| name.to_string_lossy());
     let (found, remark) = match name {
         None => {
-            let message = "network plugins that map ports or hide addresses of Pods need iptables";
+            let message = "CNI plugins that map ports or masquerade Pods need iptables";
             let help = "install the package iptables";
             (CheckResult::Text("none".into()), Some(Remark::new(HostReadiness::Note, message).fixed_by(help)))
         }

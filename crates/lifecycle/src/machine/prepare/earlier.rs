@@ -229,7 +229,7 @@ impl Earlier {
         let interfaces = self.interfaces.iter().map(|name| format!("remove the network interface {name}"));
         let packages = self.packages.as_ref().map(|packages| packages.sentences(host)).transpose()?;
         let chosen = self.chosen.keys().map(|name| format!("use the earlier program as {name}"));
-        let enforcing = self.enforcing.then(|| "let SELinux enforce its policy".to_owned());
+        let enforcing = self.enforcing.then(|| "set SELinux to enforcing".to_owned());
         let files = services.chain(packages.into_iter().flatten()).chain(files).chain(directories);
         let settings = parameters.chain(enabled).chain(swap).chain(interfaces).chain(chosen).chain(enforcing);
         Ok(files.chain(settings).chain(runtime).collect())

@@ -324,7 +324,7 @@ mod tests {
             "write /etc/apt/keyrings/kubernetes-apt-keyring.asc",
             "write /etc/apt/sources.list.d/kubernetes.list",
             "install kubelet, kubectl, kubernetes-cni, containerd",
-            "keep kubelet, kubectl from being upgraded with the system",
+            "hold the packages kubelet, kubectl",
             "write /etc/systemd/system/kubelet.service.d/10-kubeadm.conf",
             "write /etc/systemd/system/containerd.service.d/00-open-files.conf",
             "configure containerd for Kubernetes",

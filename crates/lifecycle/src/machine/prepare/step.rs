@@ -127,10 +127,10 @@ impl Step {
             Self::Remove(path) => format!("remove {}", path.display()),
             Self::Install { names, .. } => format!("install {}", names.join(", ")),
             Self::Hold { names, .. } => {
-                format!("keep {} from being upgraded with the system", names.join(", "))
+                format!("hold the packages {}", names.join(", "))
             }
             Self::ConfigureRuntime(_) => format!("configure {CONTAINERD} for Kubernetes"),
-            Self::Permit => "let SELinux log what it would forbid".into(),
+            Self::Permit => "set SELinux to permissive".into(),
             Self::Choose { name, program } => format!("use {} as {name}", program.display()),
             Self::LoadModule(name) => format!("load the kernel module {name}"),
             Self::SetParameter(Parameter { name, value }) => format!("set {name} to {value}"),

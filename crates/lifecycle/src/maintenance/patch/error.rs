@@ -30,16 +30,16 @@ pub enum PatchError {
     SourceUnread(#[source] HostError),
     #[error("the package manager cannot install the updates")]
     NoSolution(#[source] HostError),
-    #[error("{unit} ran replaced code, and its restart has failed")]
+    #[error("{unit} used old libraries, and its restart has failed")]
     NotRestarted { unit: String, source: HostError },
     #[error(
-        "{unit} ran replaced code, and has failed after its restart; start it, or to do without it, run `systemctl stop` and then \
+        "{unit} used old libraries, and has failed after its restart; start it, or to do without it, run `systemctl stop` and then \
          `systemctl reset-failed` for it"
     )]
     NotRunning { unit: String },
-    #[error("the host was told to reboot, and has the same boot ID as before")]
+    #[error("the host did not reboot: its boot ID is unchanged")]
     NotRebooted,
-    #[error("the node is not back after {minutes} minutes: {lack}")]
+    #[error("the node is not Ready again after {minutes} minutes: {lack}")]
     NotBack { minutes: u64, lack: String },
     /// The verdict on the node rules the patch out. Nothing was changed.
     #[error("{reason}")]
@@ -89,7 +89,7 @@ impl Explain for PatchError {
             Self::NoSolution(_) => "try the package manager's command on that host to see the conflict; hold those packages, and run this command again".into(),
             Self::PackagesLocked { .. } => "wait until it has ended, and run the command again".into(),
             Self::Host(_) | Self::Node(_) | Self::Change(_) | Self::Refresh(_) => return self.inner()?.help(),
-            _ => "see on that host: journalctl --unit kubewright-patch. Fix the cause, and run the command again; or give up there: \
+            _ => "see on that host: journalctl --unit kubewright-patch. Fix the cause, and run the command again; or abort there: \
                   kubewright node patch abort"
                 .into(),
         })

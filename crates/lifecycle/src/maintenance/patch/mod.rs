@@ -122,7 +122,7 @@ impl Prospect {
             self.outdated.iter().filter(|it| it.is_due()).map(|it| it.unit.as_str()).collect();
         let restarts = (!due.is_empty()).then(|| format!("restart {}", due.join(", ")));
         let may_replace = !self.reboots && (self.has_command || packages.is_some());
-        let later = may_replace.then(|| "restart the services whose libraries are replaced".into());
+        let later = may_replace.then(|| "restart the services that use old libraries".into());
         let fixed = [(self.is_unfinished, "finish the earlier patch"), (self.has_command, "run the command")];
         let fixed = fixed.into_iter().filter(|(is_meant, _)| *is_meant).map(|(_, text)| text.into());
         let rest = [(self.updates.has_kernel(), "new kernel"), (self.reboots, "reboot")];

@@ -54,7 +54,7 @@ impl OutdatedReason {
             Self::Excluded => "excluded in /etc/needrestart",
             Self::UnknownExclusion => "an exclusion in /etc/needrestart is not understood",
             Self::Connection => "a restart could cut off this run",
-            Self::NotRestartable => "no restart of a service ends that",
+            Self::NotRestartable => "only a reboot replaces them",
             Self::Unreadable => "the memory maps cannot be read",
         }
     }
@@ -72,12 +72,13 @@ impl OutdatedUnit {
         let note = |reason: OutdatedReason| {
             let names: Vec<String> =
                 units.iter().filter(|it| it.reason == reason).map(|it| it.label()).collect();
-            let verb = if reason == OutdatedReason::Unreadable { "may still run" } else { "still runs" };
-            format!("replaced code {verb} in {} ({})", names.join(", "), reason.clause())
+            let verb =
+                if reason == OutdatedReason::Unreadable { "may still be used" } else { "are still used" };
+            format!("old libraries or binaries {verb} by {} ({})", names.join(", "), reason.clause())
         };
         let reasons: BTreeSet<OutdatedReason> = units.iter().map(|it| it.reason).collect();
-        let way_out =
-            (!units.is_empty()).then(|| "to end all replaced code, patch with --reboot always".into());
+        let way_out = (!units.is_empty())
+            .then(|| "to restart everything that uses old libraries, patch with --reboot always".into());
         reasons.into_iter().map(note).chain(way_out).collect()
     }
 

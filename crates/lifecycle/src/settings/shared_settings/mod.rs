@@ -247,7 +247,7 @@ pub(crate) fn has_old_settings(node: &Value) -> bool {
 }
 
 fn failed(source: ApiError) -> NodeError {
-    NodeError::Api { context: "cannot change the settings of the cluster".into(), source }
+    NodeError::Api { context: "cannot update the cluster configuration".into(), source }
 }
 
 fn edit(kind: &str, field: String, from: Option<String>, to: Option<String>) -> Edit {

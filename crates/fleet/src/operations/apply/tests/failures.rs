@@ -57,7 +57,7 @@ fn check_failed_run(log: &Log, call: &str, mishap: Mishap, case: &str) {
     if let Some(failure) = log.failure.as_ref().map(|failure| format!("{failure:?}")) {
         // A host that is to leave may be unreachable. The plan then objects that its node is still Ready.
         let is_of_absent_host =
-            call == "facts" && failure.contains("it cannot be reached, but its kubelet reports");
+            call == "facts" && failure.contains("it is unreachable, but its kubelet reports");
         assert!(failure.contains(reason) || is_of_absent_host, "{case}: {log:?}");
     }
     let sessions = &log.sessions;

@@ -116,7 +116,7 @@ fn empty_hosts_become_a_cluster_that_the_file_names() {
     );
     assert_eq!(
         log.file_notes,
-        ["/etc/cluster.yaml now says which cluster it is of, in caCertHash: others are left alone"]
+        ["/etc/cluster.yaml has a new field caCertHash, which ties it to this cluster; commit this change"]
     );
 }
 

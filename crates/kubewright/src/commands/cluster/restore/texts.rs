@@ -53,7 +53,7 @@ pub(super) fn consequences(proposal: &Proposal<'_, Fetched<'_>>) -> String {
         (None, _) => format!("At the end, the cluster takes over the backups in {target}."),
         (Some(_), BackupWish::Practice) => format!("This is a practice run: the cluster sends no backups, and nothing is written to {target}."),
         (Some(_), _) => format!(
-            "These hosts are not known as the original's, so the cluster sends no backups, and nothing is written to {target}. If \
+            "These hosts are not recognized as those of the original cluster, so the cluster sends no backups, and nothing is written to {target}. If \
              the original is gone for good, add --take-over."
         ),
     }));
@@ -79,14 +79,14 @@ fn of_backup(file: &ClusterFile, fetched: &Fetched<'_>, wish: &RestoreWish) -> V
         None => format!("after revision {} are lost", backup.revision),
     };
     let mut lines = vec![
-        format!("The cluster goes back to {name}. All changes {loss}."),
+        format!("The cluster is restored from {name}. All changes {loss}."),
         format!("The backup has Kubernetes {}. Nodes: {}.", table::cell(&backup.version), backup.nodes.len()),
     ];
     if let (Some(uid), Some(named)) = (&backup.cluster, &file.cluster_uid)
         && uid != named
     {
         lines.push(format!(
-            "It is of the cluster {}, and not of {named}, which the file has as clusterUID.",
+            "It is a backup of the cluster {}, and not of {named}, which the file has as clusterUID.",
             table::cell(uid)
         ));
     }
@@ -145,7 +145,7 @@ impl Ending<'_> {
     pub(super) fn text(&self, works: bool) -> String {
         let mut text = String::from(match self.left.tasks.as_slice() {
             [] if works => "The cluster is back.\n",
-            [] => "The data is restored, but not every node was seen to work.\n",
+            [] => "The data is restored, but not every node has passed the smoke test.\n",
             _ => "The data is restored, but the cluster needs the commands below.\n",
         });
         for (host, directory) in &self.left.former_data {

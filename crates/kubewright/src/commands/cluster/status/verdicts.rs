@@ -13,7 +13,7 @@ const MAX_SHOWN_NODES: usize = 5;
 /// What fails on a node, each with its advice, and what could not be seen.
 fn findings(verdict: &FunctionReport) -> impl Iterator<Item = (String, Option<&'static str>)> {
     let failures = verdict.failures().map(|(function, sentence)| (sentence, Some(function.advice())));
-    failures.chain(verdict.unseen().into_iter().map(|line| (format!("it was not seen {line}"), None)))
+    failures.chain(verdict.unseen().into_iter().map(|line| (format!("it was not checked {line}"), None)))
 }
 
 /// The findings on one node, for structured output.
@@ -49,7 +49,7 @@ pub fn note(verdicts: &BTreeMap<String, FunctionReport>) -> String {
         format!("  {}{more}: {}\n{help}", hosts.join(", "), table::cell(&sentence))
     };
     let text: String = nodes.into_iter().map(lines).collect();
-    if text.is_empty() { text } else { format!("\nnote: this was found on the nodes\n{text}") }
+    if text.is_empty() { text } else { format!("\nnote: the smoke test found these problems\n{text}") }
 }
 
 #[cfg(test)]

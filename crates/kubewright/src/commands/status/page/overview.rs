@@ -73,7 +73,7 @@ fn day(time: &Value) -> Option<&str> {
 }
 
 fn complaint(state: &str) -> Value {
-    let message = format!("a host is not what the cluster file says: {state}");
+    let message = format!("a host does not match the cluster file: {state}");
     json!({ "severity": "error", "code": "status.broken", "message": message, "help": "kubewright cluster plan FILE", "seen": [], "consequences": [] })
 }
 

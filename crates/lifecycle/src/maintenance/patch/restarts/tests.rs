@@ -120,7 +120,7 @@ fn a_process_that_cannot_be_read_is_named_and_causes_no_drain() {
     host.unreadable("/proc/7/maps", ErrorKind::PermissionDenied);
     assert_eq!(reasons(&host), [Unreadable]);
     let prospect = plan(host, Reboot::Auto);
-    let expected = "replaced code may still run in guard.service [guard] (the memory maps cannot be read)";
+    let expected = "old libraries or binaries may still be used by guard.service [guard] (the memory maps cannot be read)";
     assert_eq!((prospect.has_work(), OutdatedUnit::notes(&prospect.outdated)[0].as_str()), (false, expected));
 }
 
