@@ -17,6 +17,8 @@ mod dense_input;
 mod exec;
 #[path = "fleet/machines.rs"]
 mod machines;
+#[path = "fleet/pipeline.rs"]
+mod pipeline;
 #[path = "fleet/processors.rs"]
 mod processors;
 
