@@ -116,7 +116,7 @@ with_proxy() { local url=http://alice:$PROXY_PASSWORD@proxy.example.test:3128; H
 FROM_OWN_SITE='--mirror https://downloads.example.test --trusted-root /root/handout/trusted_root.json --pins /root/handout/pins'
 # noted ARGUMENT...: runs Kubewright. The file `printed` gets the output, and `all-printed` collects it.
 noted() { kubewright "$@" 2>&1 | tee printed | tee -a all-printed; return "${PIPESTATUS[0]}"; }
-# The last command of `noted` has run the check of function on each node.
+# The last command of `noted` has run the smoke test on each node.
 function_was_checked() { local node; for node in cp1 w1 w2; do grep -q " $node  *smoke test of Pods, Services and DNS" printed || return; done; }
 # The input is not empty, and lacks the password, also as an HTTP header has it.
 lacks_password() { tr -cs '[:print:]' '\n' | lacks -e ${PROXY_PASSWORD%.*} -e "$(printf alice:%s $PROXY_PASSWORD | base64 | cut -c-24)"; }

@@ -241,7 +241,7 @@ pub enum FleetError {
         /// What was seen, and what the node has now.
         reason: String,
     },
-    /// Nodes fail the check of function after a change.
+    /// Nodes fail the smoke test after a change.
     #[error("Pods, Services or DNS do not work after the change")]
     NotWorking {
         /// What fails on each node.

@@ -1,4 +1,4 @@
-//! The check of function with which a command on one node ends its operation.
+//! The smoke test with which a command on one node ends its operation.
 //!
 //! Moves, restores, new endpoints and rotations break things midway, so the check runs only once all their nodes are done. It never
 //! undoes anything. A `cluster` command checks all nodes itself.

@@ -46,10 +46,11 @@ fn other_key(backup: &Backup, seen: &FleetState) -> Option<Note> {
     let path = backup.key.path.display();
     let message = if let Some(new) = keys().find_map(|change| change.from.as_ref().and(change.to.as_ref())) {
         let former = Vec::from_iter(former).join(" and the key ");
-        format!("changes. The backups of this cluster have the key {former}, and {path} has the key {new}.")
+        format!("changes. The backups of this cluster have the key {former}, and {path} has the key {new}. {KEY_CHANGE_CONSEQUENCES}")
     } else if is_key_unknown(seen) {
         format!(
-            "may change. No node sends backups, so {path} is not compared with the key of any earlier ones."
+            "encrypts the backups from now on; keep a copy of {path} outside the cluster. If the target already has backups of this \
+             cluster with another key, they still need that key."
         )
     } else {
         return None;
@@ -57,7 +58,7 @@ fn other_key(backup: &Backup, seen: &FleetState) -> Option<Note> {
     Some(Note {
         host: None,
         field: KEY.into(),
-        message: format!("{message} {KEY_CHANGE_CONSEQUENCES}"),
+        message,
         help: format!("to keep the key of existing backups, answer no, and put that key into {path}"),
         is_advice: true,
     })
@@ -156,7 +157,7 @@ hosts: [{name: cp1, role: control-plane}, {name: w1}]
         let changed = message(&altered(KEY, Some("old"))).unwrap();
         assert!(changed.contains("have the key old, and backup.key has the key new"), "{changed}");
         assert!(changed.contains("still need the former key"), "{changed}");
-        assert!(message(&altered(TARGET, None)).is_some_and(|it| it.starts_with("may change")));
+        assert!(message(&altered(TARGET, None)).is_some_and(|it| it.starts_with("encrypts the backups")));
         assert_eq!(message(&altered(TARGET, Some("s3://other"))), None);
         assert_eq!(message(&[]), None);
     }

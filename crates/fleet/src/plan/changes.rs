@@ -16,7 +16,7 @@ use crate::observed::drift::{Difference, Kind};
 /// The key under which the cluster records the endpoint that its nodes are moving to, until all of them use it.
 pub(crate) const NEXT_ENDPOINT: &str = "endpoint";
 const PROVIDER: &str = "provider.cluster";
-const REJOIN: &str = "let the host leave with state: absent, then add it again";
+const REJOIN: &str = "remove the host with state: absent, then add it again";
 
 /// The steps and notes that result from changed fields.
 #[derive(Debug, Default)]

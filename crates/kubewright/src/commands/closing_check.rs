@@ -1,4 +1,4 @@
-//! Shows the check of function that ends an operation on one node.
+//! Shows the smoke test that ends an operation on one node.
 
 use lifecycle::closing_check::{ClosingCheck, ClosingOutcome};
 

@@ -1,4 +1,4 @@
-//! Runs the check of function for a diagnosis.
+//! Runs the smoke test for a diagnosis.
 
 use std::time::Duration;
 

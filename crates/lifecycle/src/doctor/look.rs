@@ -85,7 +85,7 @@ pub(super) struct Look<'a> {
     pub repair: RepairPlan,
     /// Whether a repair was interrupted before it had restarted the readers of its files.
     pub is_restart_due: bool,
-    /// What the check of function has found.
+    /// What the smoke test has found.
     pub function: FunctionReport,
     pub failed: FailedObservations,
 }

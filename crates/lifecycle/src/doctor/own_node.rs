@@ -26,7 +26,7 @@ pub(super) enum Registration {
 }
 
 impl OwnNode {
-    /// Returns `None` without a response. Other rules, or the check of function, then say why.
+    /// Returns `None` without a response. Other rules, or the smoke test, then say why.
     pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Self> {
         let name = this_node::name_on_disk(context.host)?;
         let request = StatusRequest { kubeconfig: KUBELET_KUBECONFIG.into(), patience };

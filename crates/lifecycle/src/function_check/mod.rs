@@ -1,4 +1,4 @@
-//! The check of function, whose report is the one verdict on a node. It tries what users need of the node, whether or not anything is
+//! The smoke test, whose report is the one verdict on a node. It tries what users need of the node, whether or not anything is
 //! known to be wrong with it.
 //!
 //! Without a Pod it changes nothing. It reads the state of the Node, its DaemonSets and its etcd member, and what the next boot would bring.

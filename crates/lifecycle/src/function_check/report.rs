@@ -1,4 +1,4 @@
-//! The verdict on a node: what a check of function has found, and what that means after an operation.
+//! The verdict on a node: what a smoke test has found, and what that means after an operation.
 
 use std::collections::BTreeMap;
 

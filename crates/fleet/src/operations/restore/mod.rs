@@ -94,7 +94,7 @@ pub struct RestoreOutcome<O: RestoreOperator> {
     pub unscheduled: Vec<(String, FleetError)>,
     /// What the cluster has said about a hold on its workloads.
     pub hold: Result<Option<WorkloadHold>, FleetError>,
-    /// The result of the check of function.
+    /// The result of the smoke test.
     pub function: Result<ClusterFunction, O::Error>,
 }
 

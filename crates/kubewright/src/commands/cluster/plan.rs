@@ -212,10 +212,10 @@ fn change(change: &Difference) -> Document {
 /// Returns the sentence for a cluster in which nothing is left to do.
 pub(super) fn all_is_well(plan: &Plan) -> &'static str {
     match (plan.left_out.is_empty(), unapplied(plan).next().is_none()) {
-        (true, true) => "All hosts are what the file says",
-        (true, false) => "All hosts are what the file says, except for the notes",
-        (false, true) => "The hosts that were reached are what the file says",
-        (false, false) => "The hosts that were reached are what the file says, except for the notes",
+        (true, true) => "All hosts match the file",
+        (true, false) => "All hosts match the file, except for the notes",
+        (false, true) => "The reachable hosts match the file",
+        (false, false) => "The reachable hosts match the file, except for the notes",
     }
 }
 
@@ -224,7 +224,7 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
     let details = steps_and_notes(file, plan) + &verdicts::note(&plan.verdicts);
     let has_fault = plan.verdicts.values().any(|verdict| verdict.first_fault().is_some());
     let sentence = if has_fault {
-        "No host needs a change, but not all nodes are known to work"
+        "No changes, but not all nodes have passed the smoke test"
     } else {
         all_is_well(plan)
     };
@@ -240,7 +240,7 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
         text.extend(
             file.backup
                 .as_ref()
-                .map(|_| "  help: to bring the former one back instead: kubewright cluster restore FILE\n"),
+                .map(|_| "  help: to restore the former one instead: kubewright cluster restore FILE\n"),
         );
     }
     if plan.steps.iter().any(|step| step.action == Action::Readdress) {
@@ -303,7 +303,7 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
     }
     let (advice, unmade): (Vec<&Note>, Vec<&Note>) = plan.notes.iter().partition(|note| note.is_advice);
     for (heading, notes) in
-        [("these changes of the file are not made", unmade), ("for your information", advice)]
+        [("these changes in the file are not applied", unmade), ("for your information", advice)]
     {
         text.extend(notes.first().map(|_| format!("\nnote: {heading}\n")));
         for Note { host, field, message, help, .. } in notes {
@@ -348,15 +348,15 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
     let (overwritten, staying) = (plan.overwritten(), plan.staying());
     if !overwritten.is_empty() {
         text.push_str(
-            "\nnote: others have changed these settings of nodes; the steps above overwrite them\n",
+            "\nnote: these node settings have drifted; the steps above overwrite them\n",
         );
         text.push_str(&edits(&overwritten, width));
         text.push_str(HELP_TO_KEEP);
     }
     if !staying.is_empty() {
-        text.push_str("\nnote: others have changed settings of nodes; they stay\n");
+        text.push_str("\nnote: node settings have drifted; this plan leaves them as they are\n");
         text.push_str(&edits(&staying, width));
-        text.push_str("  help: accept them, or take them back: kubewright cluster drift --help\n");
+        text.push_str("  help: accept or revert them: kubewright cluster drift --help\n");
     }
     text.push_str(&drains::text(&plan.drains));
     // This note comes last, because the question refers to it.
@@ -436,8 +436,8 @@ mod tests {
         let plan = Plan { left_out: vec![serde_json::from_value(worker).unwrap()], ..Plan::default() };
         assert_eq!(
             text(&ClusterFile::default(), &plan),
-            "The hosts that were reached are what the file says.\n\n\
-             note: these workers are off, and are left out\n  w2  cannot connect\n"
+            "The reachable hosts match the file.\n\n\
+             note: these workers are down, and are skipped\n  w2  cannot connect\n"
         );
     }
 
@@ -461,16 +461,16 @@ mod tests {
         let note = Note::new(None, "httpProxy", "will be used", "list them");
         let text = |note| text(&ClusterFile::default(), &Plan { notes: vec![note], ..Plan::default() });
         let lines = "  httpProxy will be used\n    help: list them\n";
-        let informs = "All hosts are what the file says.\n\nnote: for your information\n";
+        let informs = "All hosts match the file.\n\nnote: for your information\n";
         assert_eq!(text(note.clone().advice()), format!("{informs}{lines}"));
-        let remains = "except for the notes.\n\nnote: these changes of the file are not made\n";
+        let remains = "except for the notes.\n\nnote: these changes in the file are not applied\n";
         assert!(text(note).ends_with(&format!("{remains}{lines}")));
     }
 
     #[test]
     fn a_part_of_a_run_does_not_report_that_all_is_done() {
         let (file, plan) = (ClusterFile::default(), Plan::default());
-        assert_eq!(text(&file, &plan), "All hosts are what the file says.\n");
+        assert_eq!(text(&file, &plan), "All hosts match the file.\n");
         assert_eq!(steps_and_notes(&file, &plan), "");
     }
 }

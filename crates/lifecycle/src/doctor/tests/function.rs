@@ -1,4 +1,4 @@
-//! Tests of what a diagnosis makes of the check of function.
+//! Tests of what a diagnosis makes of the smoke test.
 
 use super::*;
 use crate::function_check::Function;

@@ -22,7 +22,7 @@ use crate::connection::played::Call;
 /// The hash of the CA of every cluster that is created.
 pub(super) const AUTHORITY: &str = "sha256:1111111111111111111111111111111111111111111111111111111111111111";
 pub(super) const CLUSTER_UID: &str = "11111111-1111-1111-1111-111111111111";
-/// With this value of `maxPods`, no check of function passes.
+/// With this value of `maxPods`, no smoke test passes.
 pub(super) const HARMFUL_MAX_PODS: u8 = 1;
 /// The shared settings that the cluster knows, by kind and field.
 const SETTINGS: [(&str, &str); 2] =
@@ -36,7 +36,7 @@ pub(super) struct Machine {
     pub(super) settings: Vec<Value>,
     /// No SSH server responds at its address.
     pub(super) is_off: bool,
-    /// No check of function passes on it.
+    /// No smoke test passes on it.
     pub(super) is_broken: bool,
     has_recorded_settings: bool,
 }

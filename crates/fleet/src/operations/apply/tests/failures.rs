@@ -20,7 +20,7 @@ fn fail_each_call(start: &World) -> Vec<String> {
     assert_eq!(undisturbed.code(), None, "{undisturbed:?}");
     let mut tolerated = Vec::new();
     for (host, calls) in &undisturbed.calls {
-        // The check of function outlasts a failure by trying again, and has a test of its own.
+        // The smoke test outlasts a failure by trying again, and has a test of its own.
         for (number, call) in calls.iter().enumerate().filter(|(_, call)| !call.starts_with("function")) {
             for mishap in [Mishap::Refusal, Mishap::BrokenConnection] {
                 let mut world = start.clone();

@@ -141,7 +141,7 @@ impl Ending<'_> {
         practice::how_to_start(self.file, self.path, self.hold)
     }
 
-    /// `works` says whether all nodes have passed the check of function without a warning.
+    /// `works` says whether all nodes have passed the smoke test without a warning.
     pub(super) fn text(&self, works: bool) -> String {
         let mut text = String::from(match self.left.tasks.as_slice() {
             [] if works => "The cluster is back.\n",
