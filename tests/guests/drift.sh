@@ -6,4 +6,4 @@ drifted() {
     drift -o 'jsonpath={range .hosts[*]}{.host}{"\n"}{range .edits[*]}|{.place}|{.field}|{.from}|{.to}|{"\n"}{end}{end}' >report
     awk '/^\|/ { print host $0; next } { host = $0 }' report; [ "$(grep -c '^|' report)" = "$1" ]
 }
-is_settled() { plan >planned; cat planned; [ "$(head -n 1 planned)" = 'All hosts match the file.' ]; }
+is_settled() { plan >planned; cat planned; [ "$(head -n 1 planned)" = 'No changes. All hosts match the file.' ]; }

@@ -57,7 +57,7 @@ is_killed_once() {
 # The usual file has nothing to do, nothing has drifted, and a new Pod on each node reaches a new Service and the database.
 is_as_before() {
     local probe=new-$(date +%s) deadline=$((SECONDS + 90))
-    file_with; printing plan; grep -x 'All hosts match the file.' printed; kubewright cluster drift cluster.yaml
+    file_with; printing plan; grep -x 'No changes. All hosts match the file.' printed; kubewright cluster drift cluster.yaml
     until { nodes_are_ready && system_pods_are_ready && new_pods_reach_new_service && no_row_is_lost; } &>checked; do
         [ $SECONDS -lt $deadline ] || { cat checked; return 1; }; sleep 2
     done

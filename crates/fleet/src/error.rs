@@ -242,7 +242,7 @@ pub enum FleetError {
         reason: String,
     },
     /// Nodes fail the smoke test after a change.
-    #[error("Pods, Services or DNS do not work after the change")]
+    #[error("the smoke test failed after the change")]
     NotWorking {
         /// What fails on each node.
         faults: Vec<Fault>,

@@ -33,7 +33,7 @@ pub(crate) enum Silence {
 impl fmt::Display for Silence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Ended => "the connection has ended",
+            Self::Ended => "the connection was closed",
             Self::Late => "the host does not respond",
             Self::Endless => "the host sent a line of more than 64 MiB",
         })

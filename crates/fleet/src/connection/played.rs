@@ -19,7 +19,7 @@ use crate::connection::hosts::{Arrival, Fleet};
 use crate::file::{ClusterFile, HostSpec};
 
 /// A response with this reason breaks the connection, so that later calls fail too.
-pub(crate) const BROKEN: &str = "the connection has ended";
+pub(crate) const BROKEN: &str = "the connection was closed";
 
 /// A host that gives this reason for its facts has no SSH server.
 pub(crate) const OFF: &str = "no route to host";

@@ -46,7 +46,9 @@ fn other_key(backup: &Backup, seen: &FleetState) -> Option<Note> {
     let path = backup.key.path.display();
     let message = if let Some(new) = keys().find_map(|change| change.from.as_ref().and(change.to.as_ref())) {
         let former = Vec::from_iter(former).join(" and the key ");
-        format!("changes. The backups of this cluster have the key {former}, and {path} has the key {new}. {KEY_CHANGE_CONSEQUENCES}")
+        format!(
+            "changes. The backups of this cluster have the key {former}, and {path} has the key {new}. {KEY_CHANGE_CONSEQUENCES}"
+        )
     } else if is_key_unknown(seen) {
         format!(
             "encrypts the backups from now on; keep a copy of {path} outside the cluster. If the target already has backups of this \

@@ -39,7 +39,7 @@ impl Condition {
         const RESUME: (&str, Option<&str>) =
             ("run the same command again: it resumes where it stopped", None);
         match self {
-            Self::Setup => &[RESUME, ("To give it up", Some("kubewright undo"))],
+            Self::Setup => &[RESUME, ("To abort it", Some("kubewright undo"))],
             Self::Upgrade => &[
                 ("run the same command again, or", Some("kubewright upgrade continue")),
                 ("To roll it back", Some("kubewright upgrade abort")),
@@ -51,35 +51,35 @@ impl Condition {
                 ),
                 ("If kubeadm has finished the upgrade", Some("kubewright upgrade node")),
             ],
-            Self::Migration => &[RESUME, ("To give it up, run it with the former driver", None)],
+            Self::Migration => &[RESUME, ("To roll it back, run it with the former driver", None)],
             Self::Patch => &[
                 ("see why it has stopped", Some("journalctl --unit kubewright-patch")),
                 ("To finish it, run the same command again", None),
-                ("To give it up and uncordon the node", Some("kubewright node patch abort")),
+                ("To abort it and uncordon the node", Some("kubewright node patch abort")),
             ],
             Self::Runtime => &[
                 ("finish it", Some("kubewright node runtime continue")),
-                ("To give it up", Some("kubewright node runtime abort")),
+                ("To abort it", Some("kubewright node runtime abort")),
             ],
             Self::Readdress => &[
                 (
                     "run the same `kubewright node readdress` or `cluster apply` again: it resumes where it stopped",
                     None,
                 ),
-                ("To go back, run it with the former address", None),
+                ("To roll it back, run it with the former address", None),
             ],
             Self::Restore => &[("finish it", Some("kubewright etcd reconcile"))],
             Self::Rotation => &[
                 ("see what is next, on a control-plane node", Some("kubewright certs rotate-ca status")),
-                ("To give it up", Some("kubewright certs rotate-ca abort")),
+                ("To abort it", Some("kubewright certs rotate-ca abort")),
             ],
             Self::Encryption => &[
                 ("finish it, on each control-plane node", Some("kubewright encryption continue")),
-                ("To give it up and keep all keys", Some("kubewright encryption abort")),
+                ("To abort it and keep all keys", Some("kubewright encryption abort")),
             ],
             Self::ClusterRestore | Self::Halted => &[
                 ("run the same `kubewright cluster restore` again: it resumes where it stopped", None),
-                ("To give it up, if no data was replaced yet", Some("kubewright cluster restore FILE abort")),
+                ("To abort it, if no data was replaced yet", Some("kubewright cluster restore FILE abort")),
             ],
         }
     }
@@ -124,7 +124,7 @@ impl Unfinished {
                     .into()
             }
             (Condition::ClusterRestore | Condition::Patch, _) => format!("'{}' was not finished on this machine", self.name),
-            (Condition::Rotation, _) => "a rotation of CAs is under way".into(),
+            (Condition::Rotation, _) => "a rotation of CAs is in progress".into(),
             _ => format!("a change of {} is not finished", self.name),
         }
     }

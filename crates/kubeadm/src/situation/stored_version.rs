@@ -27,9 +27,10 @@ impl StoredVersion {
         match self {
             Self::Running => None,
             Self::Stale => Some("no API server runs".into()),
-            Self::Unconfirmed(silent) => {
-                Some(format!("no API server is known to run: there is no answer from {}", silent.join(", ")))
-            }
+            Self::Unconfirmed(silent) => Some(format!(
+                "no API server is known to run: there is no response from {}",
+                silent.join(", ")
+            )),
         }
     }
 

@@ -128,7 +128,7 @@ impl Upgrade<'_> {
             && !UpgradeCheck::Downgrade.is_named_in(&self.settings.ignored);
         let found = if refuses { gates::error } else { gates::warning };
         let message = format!(
-            "this node runs v{own}, and the cluster configuration takes it back to {stored}, which {doubt}"
+            "this node runs v{own}, and the cluster configuration would downgrade it to {stored}, which {doubt}"
         );
         let finding = found(
             UpgradeCheck::Downgrade,

@@ -86,7 +86,7 @@ impl Failure {
             .and_then(|pod| pod["spec"]["nodeName"].as_str());
         let cause = match (pod, unaware) {
             (None, _) => "the controller manager has not created a Pod for it".to_owned(),
-            (_, Some(node)) => format!("the kubelet of {node} has not taken up its Pod"),
+            (_, Some(node)) => format!("the kubelet of {node} has not started its Pod, which is Pending"),
             (Some(pod), None) => format!("its Pod does not run: {}", network::trouble(pod)),
         };
         Self { message, cause: Some(cause), is_unnoticed: unaware.is_some() }

@@ -38,7 +38,7 @@ pub(super) async fn pass_lost_nodes(context: Context<'_>, client: &Client) {
     };
     let reason = match finish().await {
         Ok(true) => return,
-        Ok(false) => "its rollout gets no further, and the cluster has lost nodes".into(),
+        Ok(false) => "its rollout is stuck, and the cluster has lost nodes".into(),
         Err(error) => error.cause(),
     };
     context.tell(Event::warning(format!(

@@ -50,7 +50,7 @@ pub enum ServingError {
     NoServerPod { node: String },
     /// The mirror Pod of an API server may be outdated.
     #[error(
-        "it is not known whether the API server on {node} verifies the certificates of kubelets, because its kubelet cannot be asked"
+        "it is not known whether the API server on {node} verifies the certificates of kubelets, because its kubelet is unreachable"
     )]
     UnconfirmedPod { node: String, source: ApiError },
     #[error("there is no certificate signing request {name:?} of a kubelet for a serving certificate")]

@@ -62,7 +62,7 @@ pub async fn reconcile(context: Context<'_>, keys: Option<&KeptKeys>) -> Result<
         }
         if rotation::reconcile(context).await? {
             tasks.push(
-                node.task("a rotation of CAs is under way", "kubewright certs rotate-ca continue".into()),
+                node.task("a rotation of CAs is in progress", "kubewright certs rotate-ca continue".into()),
             );
         }
         node.register(context).await?;

@@ -165,7 +165,7 @@ pub fn reminder(context: Context<'_>) -> Option<String> {
     let state = node.state().ok()??;
     let differing = node.changes(&state, state.phase).map(|changes| changes.files).unwrap_or_default();
     let paths = differing.iter().map(|file| file.path.display().to_string());
-    let begun = format!("a rotation of CAs is under way since {}", state.keys.began);
+    let begun = format!("a rotation of CAs is in progress since {}", state.keys.began);
     Some(match super::dependents::sentence("files do not fit it", paths) {
         Some(files) => format!("{begun}, and {files}; repair them: kubewright certs rotate-ca continue"),
         None if state.restarts.is_empty() => format!("{begun}; see: kubewright certs rotate-ca status"),

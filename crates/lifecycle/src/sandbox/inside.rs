@@ -179,7 +179,7 @@ impl Running {
         match status.code() {
             Some(0) => Ok(true),
             Some(_) => Err(Verdict::Failed(format!(
-                "{name} has ended: {}",
+                "{name} has exited: {}",
                 last_words(name).unwrap_or_else(|| status.to_string())
             ))),
             None => {
@@ -195,7 +195,7 @@ impl Running {
                 Ok(false) => sleep(POLL_INTERVAL).await,
                 Ok(true) => {
                     return Verdict::Failed(format!(
-                        "{} has ended: {}",
+                        "{} has exited: {}",
                         self.name,
                         last_words(self.name).unwrap_or_default()
                     ));

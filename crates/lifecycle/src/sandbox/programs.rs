@@ -143,7 +143,7 @@ impl Images<'_> {
         let name = runtime.version().await.map_err(Verdict::not_run)?.name;
         if name != CONTAINERD.name {
             return Err(Verdict::NotRun(format!(
-                "{image} does not run on this node, and {name} does not hand out its programs; containerd does"
+                "{image} does not run on this node, and {name} cannot export its binaries; containerd does"
             )));
         }
         if !runtime.has_image(image).await.map_err(Verdict::not_run)? {

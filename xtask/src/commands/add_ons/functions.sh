@@ -3,7 +3,7 @@
 # `stays` in its description. The first `helm` in $PATH is the judge, and the one that Kubewright runs.
 set -o pipefail
 shopt -s inherit_errexit
-CHANGES_NOTHING='All hosts match the file.'
+CHANGES_NOTHING='No changes. All hosts match the file.'
 # The resources that only controllers write.
 DERIVED='^(events|endpoints|endpointslices|ipaddresses|leases|pods|replicasets|controllerrevisions|certificatesigningrequests)$'
 

@@ -181,7 +181,7 @@ fn make(trial: &Trial<'_>, change: &Change) -> Result<(), Error> {
         answer(Command::new(&trial.program).args(["cluster", "drift", "--accept"]).arg(trial.file()))?;
     }
     let again = answer(Command::new(&trial.program).args(["cluster", "plan"]).arg(trial.file()))?;
-    expect(&fact("the next plan is empty"), again == "All hosts match the file.\n", &again)
+    expect(&fact("the next plan is empty"), again == "No changes. All hosts match the file.\n", &again)
 }
 
 fn beside_file(trial: &Trial<'_>, script: &str) -> Result<(), Error> {

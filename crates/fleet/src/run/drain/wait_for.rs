@@ -101,7 +101,7 @@ fn run(mut command: Command, timeout: Duration) -> Result<(), String> {
                 }
                 None => {
                     lines::stop(&mut child);
-                    break "it did not end".into();
+                    break "it timed out".into();
                 }
             }
         };

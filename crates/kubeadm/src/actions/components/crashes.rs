@@ -88,7 +88,7 @@ pub(super) async fn watch(
         if awaited.is_hopeless(first, begin.elapsed(), |component| latest(&containers, component)) {
             let component = awaited.component.unwrap_or_default();
             return Err(ChangeError::ComponentsUnhealthy {
-                failures: vec![format!("{component} exits as soon as it is started")],
+                failures: vec![format!("{component} is in a crash loop")],
             });
         }
     }

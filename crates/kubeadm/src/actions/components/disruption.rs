@@ -85,7 +85,7 @@ impl Outage {
         };
         match effect.await {
             Some(reason) => {
-                reason.map(|reason| format!("the cluster stops while this node is down, because {reason}"))
+                reason.map(|reason| format!("expect API downtime while this node is down, because {reason}"))
             }
             None => Some("it is not known whether the cluster works while this node is down".into()),
         }

@@ -87,7 +87,7 @@ async fn renew(
     let (deadline, mut poll) = (Deadline::after(START_TIMEOUT), Poll::shared());
     while look().await?.len() < before.len() || had_endpoint && !has_endpoint(host).await {
         if !poll.pause(deadline).await {
-            return Ok(Some("does not work again with its new credentials; see: crictl ps --all"));
+            return Ok(Some("has not recovered with its new credentials; see: crictl ps --all"));
         }
     }
     Ok(None)

@@ -50,7 +50,7 @@ pub enum Unfit {
     #[error("{0} is not a table")]
     Shape(&'static str),
     /// The configuration has legacy registry settings at this key.
-    #[error("{0} tells of registries, and containerd accepts no files for registries beside it")]
+    #[error("{0} configures registries, and containerd accepts no files for registries beside it")]
     Registries(String),
     /// The configuration imports a file that containerd cannot use.
     #[error("it imports {}, which {reason}", path.display())]

@@ -192,7 +192,7 @@ fn check_way_back<'v>(
     let to = parse(wanted)?;
     let is_newer = |from: KubernetesVersion| from.minor > to.minor || (!is_chosen && to.is_older_than(&from));
     let newer = running.find(|running| parse(running).is_some_and(is_newer))?;
-    let message = format!("etcd {newer} cannot go back to {wanted}");
+    let message = format!("etcd {newer} cannot be downgraded to {wanted}");
     Some(error(
         UpgradeCheck::EtcdVersion,
         message,
@@ -315,7 +315,7 @@ mod tests {
     fn an_earlier_patch_release_must_be_chosen() {
         let refusal =
             |is_chosen| check_way_back(["3.7.3"].into_iter(), "3.7.0-0", is_chosen).map(|it| it.message);
-        assert_eq!(refusal(false).as_deref(), Some("etcd 3.7.3 cannot go back to 3.7.0-0"));
+        assert_eq!(refusal(false).as_deref(), Some("etcd 3.7.3 cannot be downgraded to 3.7.0-0"));
         assert_eq!(refusal(true), None);
     }
 }

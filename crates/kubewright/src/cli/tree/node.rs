@@ -232,7 +232,7 @@ const READDRESS: Command = Command::run(
     r#"Replaces this node's address in its files and certificates, in etcd's member list and in the cluster's objects, and restarts what
 uses it. The host must have the new address; it may still have the former one. The network is never configured.
 
-If it is interrupted, run the same command again. To go back, run it with the former address."#,
+If it is interrupted, run the same command again. To roll it back, run it with the former address."#,
 )
 .example(
     r#"  # Show what would change

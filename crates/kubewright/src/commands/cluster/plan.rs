@@ -224,9 +224,9 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
     let details = steps_and_notes(file, plan) + &verdicts::note(&plan.verdicts);
     let has_fault = plan.verdicts.values().any(|verdict| verdict.first_fault().is_some());
     let sentence = if has_fault {
-        "No changes, but not all nodes have passed the smoke test"
+        "No changes, but not all nodes have passed the smoke test".to_owned()
     } else {
-        all_is_well(plan)
+        format!("No changes. {}", all_is_well(plan))
     };
     if plan.steps.is_empty() { format!("{sentence}.\n{details}") } else { details }
 }
@@ -347,9 +347,7 @@ pub(super) fn steps_and_notes(file: &ClusterFile, plan: &Plan) -> String {
     }
     let (overwritten, staying) = (plan.overwritten(), plan.staying());
     if !overwritten.is_empty() {
-        text.push_str(
-            "\nnote: these node settings have drifted; the steps above overwrite them\n",
-        );
+        text.push_str("\nnote: these node settings have drifted; the steps above overwrite them\n");
         text.push_str(&edits(&overwritten, width));
         text.push_str(HELP_TO_KEEP);
     }
@@ -421,7 +419,7 @@ mod tests {
             ..Plan::default()
         };
         let upgrade = text(&file, &plan(vec![Step::new("cp1", Action::UpgradeNode)]));
-        let (lost, stays) = upgrade.split_once("they stay\n").unwrap();
+        let (lost, stays) = upgrade.split_once("leaves them as they are\n").unwrap();
         assert!(
             lost.contains("overwrite them\n  cp1  /var/lib/kubelet/config.yaml: a is 2, was 1\n"),
             "{lost}"
@@ -436,7 +434,7 @@ mod tests {
         let plan = Plan { left_out: vec![serde_json::from_value(worker).unwrap()], ..Plan::default() };
         assert_eq!(
             text(&ClusterFile::default(), &plan),
-            "The reachable hosts match the file.\n\n\
+            "No changes. The reachable hosts match the file.\n\n\
              note: these workers are down, and are skipped\n  w2  cannot connect\n"
         );
     }
@@ -461,7 +459,7 @@ mod tests {
         let note = Note::new(None, "httpProxy", "will be used", "list them");
         let text = |note| text(&ClusterFile::default(), &Plan { notes: vec![note], ..Plan::default() });
         let lines = "  httpProxy will be used\n    help: list them\n";
-        let informs = "All hosts match the file.\n\nnote: for your information\n";
+        let informs = "No changes. All hosts match the file.\n\nnote: for your information\n";
         assert_eq!(text(note.clone().advice()), format!("{informs}{lines}"));
         let remains = "except for the notes.\n\nnote: these changes in the file are not applied\n";
         assert!(text(note).ends_with(&format!("{remains}{lines}")));
@@ -470,7 +468,7 @@ mod tests {
     #[test]
     fn a_part_of_a_run_does_not_report_that_all_is_done() {
         let (file, plan) = (ClusterFile::default(), Plan::default());
-        assert_eq!(text(&file, &plan), "All hosts match the file.\n");
+        assert_eq!(text(&file, &plan), "No changes. All hosts match the file.\n");
         assert_eq!(steps_and_notes(&file, &plan), "");
     }
 }

@@ -162,7 +162,7 @@ mod tests {
             let found = found.map(|it| it.display().to_string()).map_err(|e| e.to_string());
             let expected = expected.map(str::to_owned).map_err(|place| {
                 format!(
-                    "{place} in {CONFIG} tells of registries, and containerd accepts no files for registries beside it"
+                    "{place} in {CONFIG} configures registries, and containerd accepts no files for registries beside it"
                 )
             });
             assert_eq!(found, expected, "{setting}");
@@ -181,7 +181,10 @@ mod tests {
         assert_eq!(with("").unwrap().to_str(), Some("/srv/registries"));
         assert_eq!(with(&format!("{TABLE}config_path = '/b'\n")).unwrap().to_str(), Some("/b"));
         let refused = with(&format!("{TABLE}mirrors = {{a = {{}}}}\n")).unwrap_err().to_string();
-        assert!(refused.starts_with(&format!("{place}.mirrors in /a.toml tells of registries")), "{refused}");
+        assert!(
+            refused.starts_with(&format!("{place}.mirrors in /a.toml configures registries")),
+            "{refused}"
+        );
     }
 
     #[test]
