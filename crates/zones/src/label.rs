@@ -91,7 +91,7 @@ fn wanted(object: &Value, request: &LabelRequest) -> Result<Map<String, Value>, 
             labels.insert(old.into(), value.into());
         }
     }
-    if is_placed { Ok(labels) } else { Err("nothing says where it is".into()) }
+    if is_placed { Ok(labels) } else { Err("it has no zone label".into()) }
 }
 
 /// The node affinity that keeps Pods with this volume in its zone. `None` if the volume already has it or has
@@ -130,7 +130,7 @@ mod tests {
         check(json!({ old: "a" }), None, Ok(json!({ zone: "a" })));
         check(json!({ zone: "b", old: "a" }), Some("c"), Ok(json!({ zone: "c", old: "c" })));
         check(json!({ zone: "a", region: "n" }), None, Ok(json!({})));
-        check(json!({}), None, Err("nothing says where it is"));
+        check(json!({}), None, Err("it has no zone label"));
         let disagree = "its labels disagree: one says b, the older one says a";
         check(json!({ zone: "b", old: "a" }), None, Err(disagree));
     }

@@ -105,7 +105,7 @@ impl Addon {
             if let Some(name) = name.filter(|name| !is_valid_subdomain(name)) {
                 faults.push((
                     field,
-                    format!("{name:?} is no name in Kubernetes: use small letters, digits and -"),
+                    format!("{name:?} is not a valid Kubernetes name: use lowercase letters, digits and -"),
                 ));
             }
         }

@@ -40,7 +40,7 @@ impl ClusterFile {
         }
         let version = &self.kubernetes_version;
         if !version.starts_with('v') || version.parse::<KubernetesVersion>().is_err() {
-            say(&["kubernetesVersion"], format!("{version:?} is no version; write it like v1.37.0"));
+            say(&["kubernetesVersion"], format!("{version:?} is not a version; write it like v1.37.0"));
         }
         match (&self.containerd_version, self.containerd()) {
             (Some(text), None) => {
@@ -72,7 +72,7 @@ impl ClusterFile {
             let kind = document["kind"].as_str().unwrap_or_default();
             if !DOCUMENTS.contains(&kind) {
                 let known = DOCUMENTS.join(", ");
-                say(&["kubeadm", &number.to_string()], format!("{kind:?} cannot stand here, only {known}"));
+                say(&["kubeadm", &number.to_string()], format!("{kind:?} is not allowed here, only {known}"));
             }
             if self.kubeadm.iter().take(number).any(|earlier| earlier["kind"] == kind) {
                 say(
@@ -150,7 +150,7 @@ impl ClusterFile {
 
 fn name_fault(name: &str) -> Option<String> {
     (!is_valid_subdomain(name))
-        .then(|| format!("{name:?} cannot be the name of a node: use small letters, digits, - and ."))
+        .then(|| format!("{name:?} cannot be the name of a node: use lowercase letters, digits, - and ."))
 }
 
 impl HostSpec {

@@ -157,7 +157,7 @@ impl ManifestEntry {
             (
                 "name",
                 !is_valid_subdomain(name) || name.len() > NAME_LENGTH_LIMIT,
-                format!("a name has at most {NAME_LENGTH_LIMIT} small letters, digits, - and ."),
+                format!("a name has at most {NAME_LENGTH_LIMIT} lowercase letters, digits, - and ."),
             ),
             (
                 "name",
@@ -172,7 +172,7 @@ impl ManifestEntry {
             (
                 "namespace",
                 !is_valid_subdomain(self.namespace()) || self.namespace().contains('.'),
-                "a namespace has small letters, digits and -".into(),
+                "a namespace has lowercase letters, digits and -".into(),
             ),
             (
                 "from",

@@ -129,7 +129,7 @@ mod tests {
         };
         assert_eq!(outcome("0", 60), Ok(()));
         assert_eq!(outcome("3", 60).unwrap_err(), "w1 ready; $a b (exit status: 3)");
-        assert!(outcome("hang", 1).unwrap_err().ends_with("(it did not end)"));
+        assert!(outcome("hang", 1).unwrap_err().ends_with("(it timed out)"));
     }
 
     #[test]

@@ -116,7 +116,7 @@ mod tests {
         let mut outlook = DrainOutlook::default();
         assert_eq!(text(&outlook), "");
         outlook.unknown = Some("no answer".into());
-        assert!(text(&outlook).contains("cannot be asked: no answer\n"));
+        assert!(text(&outlook).contains("the API request failed: no answer\n"));
         let (effect, node) = (DrainEffect::Loses, Some("w1".into()));
         let volume = DrainFinding { effect, concern: Concern::LocalVolume, node, message: "v".into() };
         outlook.forecast.findings = vec![volume; MAX_SHOWN_FINDINGS + 1];
