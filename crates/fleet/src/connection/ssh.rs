@@ -41,6 +41,17 @@ const GREETING: &str = "kubewright-host";
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
 /// The space that stays free beside this program. It is small, because `cluster exec` must reach a nearly full host to clean it.
 const PROGRAM_MARGIN_BYTES: u64 = 64 << 20;
+/// A directory in memory, so it has room on a host whose disk is full.
+const SCRATCH_DIRECTORY: &str = "/run";
+
+/// Returns a script that runs its arguments with `program` first in `PATH`, as `kubewright`. The link for that lies below
+/// `directory` until the command ends. If it cannot be made, the command runs without it.
+fn with_program(program: &str, directory: &str) -> String {
+    format!(
+        "if link=$(mktemp -d {directory}/kubewright-exec.XXXXXX); then trap 'rm -rf \"$link\"' EXIT; trap 'exit 1' HUP INT PIPE TERM; \
+         ln -s {program} \"$link/kubewright\"; PATH=$link:$PATH; fi; \"$@\""
+    )
+}
 
 /// The transport to a real host.
 #[derive(Debug)]
@@ -282,7 +293,8 @@ impl Transport for SshTransport {
     }
 
     fn execute(&self, words: &[String], line: &(dyn Fn(&str) + Sync)) -> Result<(), FleetError> {
-        let command = format!("{}{}", self.prefix, ShellWord::line(words.iter().map(String::as_str)));
+        let words = ShellWord::line(words.iter().map(String::as_str));
+        let command = format!("{} sh {words}", self.as_root(&with_program(&self.program, SCRATCH_DIRECTORY)));
         let mut child = self.start(&command, &[])?;
         let (output, errors) =
             (child.stdout.take().map(WithoutBanner::of), child.stderr.take().map(WithoutBanner::of));
@@ -335,6 +347,21 @@ mod tests {
         };
         let result = host.attend("it", shell(command), Duration::from_millis(20), silence_timeout, on_line);
         result.map(|_| said).map_err(|e| e.to_string())
+    }
+
+    #[test]
+    #[allow(clippy::disallowed_methods, reason = "a shell stands for the host")]
+    fn a_command_finds_the_program_and_leaves_no_link() {
+        let place = tempfile::tempdir().unwrap();
+        let run = |directory: &Path, script: &str| {
+            let wrapper = with_program("/bin/sh", directory.to_str().unwrap());
+            let output =
+                Command::new("sh").args(["-c", &wrapper, "sh", "sh", "-c", script]).output().unwrap();
+            (output.status.code(), String::from_utf8(output.stdout).unwrap())
+        };
+        assert_eq!(run(place.path(), "kubewright -c 'echo found; exit 7'"), (Some(7), "found\n".into()));
+        assert_eq!(place.path().read_dir().unwrap().count(), 0);
+        assert_eq!(run(&place.path().join("missing"), "echo runs"), (Some(0), "runs\n".into()));
     }
 
     #[test]
