@@ -297,6 +297,12 @@ impl FleetError {
         (!all.is_empty()).then(|| all.into_iter().map(line).collect::<Vec<_>>().join("\n"))
     }
 
+    /// Why one host has failed, for a line that names the host itself.
+    pub fn reason(&self) -> String {
+        let faults: Vec<String> = self.faults().into_iter().map(|fault| fault.message).collect();
+        if faults.is_empty() { host::diagnostic::one_line(self) } else { faults.join("; ") }
+    }
+
     /// Combines the errors of several hosts into one. A single error is returned unchanged, and so is one
     /// that concerns this machine, because it explains the others.
     pub fn join(mut errors: Vec<Self>) -> Option<Self> {

@@ -61,7 +61,7 @@ impl Arrival<'_> {
                 self.errors.push((host, error));
                 continue;
             }
-            match off_worker(host, reason_of(&error), nodes) {
+            match off_worker(host, error.reason(), nodes) {
                 Ok(worker) => self.off.push(worker),
                 Err(refusal) => self.errors.push((host, refusal)),
             }
@@ -92,8 +92,4 @@ fn off_worker(host: &HostSpec, reason: String, nodes: Option<&[KnownNode]>) -> R
         }
     };
     Err(FleetError::unfit(&host.name, &format!("{reason}; {obstacle}"), Some(help.into())))
-}
-
-fn reason_of(error: &FleetError) -> String {
-    error.faults().into_iter().next().map_or_else(|| error.to_string(), |fault| fault.message)
 }

@@ -58,6 +58,14 @@ pub fn faults<T>(items: &[T], detail: Detail, fault: fn(&T) -> &Fault) -> Vec<(&
     groups(items, detail, kind).into_iter().filter_map(fold).collect()
 }
 
+/// Lists names, or the first few and the number of the others.
+pub fn names<T: AsRef<str>>(all: &[T], detail: Detail) -> String {
+    let shown: Vec<&str> =
+        all.iter().take(if detail == Detail::All { all.len() } else { FEW }).map(T::as_ref).collect();
+    let more = all.len() - shown.len();
+    if more > 0 { format!("{} and {more} more", shown.join(", ")) } else { shown.join(", ") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

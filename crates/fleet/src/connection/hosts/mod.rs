@@ -190,9 +190,12 @@ impl<'a> Fleet<'a> {
         })
     }
 
-    /// The `status -o json` of each host.
-    pub fn statuses(&self) -> BTreeMap<String, Result<serde_json::Value, FleetError>> {
-        let connections: Vec<&Connection> = self.connections.values().collect();
+    /// The `status -o json` of each of these hosts that is connected.
+    pub fn statuses<'n>(
+        &self,
+        names: impl Iterator<Item = &'n String>,
+    ) -> BTreeMap<String, Result<serde_json::Value, FleetError>> {
+        let connections: Vec<&Connection> = names.filter_map(|name| self.connections.get(name)).collect();
         in_parallel(&connections, PARALLEL_QUERIES, |it| (it.name.clone(), it.status())).into_iter().collect()
     }
 }

@@ -1,5 +1,6 @@
 //! `cluster status`: shows the state of all hosts of a cluster file.
 
+mod upkeep;
 pub(super) mod verdicts;
 
 use std::collections::BTreeMap;
@@ -70,15 +71,26 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let member = member(&file, &seen.hosts).map(|host| host.name.as_str());
     let found = arrival.fleet.verdicts(member, ready.map(|row| row.host.name.as_str()));
     rows.iter_mut().for_each(|row| row.add_verdict(found.get(&row.host.name)));
+    // Only the page needs the status of workers.
+    let is_asked = |row: &&Row<'_>| {
+        row.host.state == State::Present && (page.is_some() || row.host.role == Role::ControlPlane)
+    };
+    let mut statuses = statuses(&arrival, &Vec::from_iter(rows.iter().filter(is_asked)));
     if let Some(page) = page {
-        page.write(command, &statuses(&arrival, &rows))?;
+        page.write(command, &statuses)?;
     }
-    let document =
-        Document::own_kind("ClusterHosts", [("hosts", Document::List(rows.iter().map(object).collect()))]);
+    statuses.retain(|status| file.present(Role::ControlPlane).any(|host| host.name == status.name));
+    let fields = [
+        ("hosts", Document::List(rows.iter().map(object).collect())),
+        ("controlPlanes", Document::List(statuses.iter().map(upkeep::document).collect())),
+    ];
+    let document = Document::own_kind("ClusterHosts", fields);
     let rendered = format.render(&[document]).map_err(|e| Failure::of(&e))?;
-    render::print(&rendered.unwrap_or_else(|| text(&file, &rows) + &verdicts::note(&found)));
+    render::print(
+        &rendered.unwrap_or_else(|| text(&file, &rows) + &upkeep::text(&statuses) + &verdicts::note(&found)),
+    );
     if let Some(silence) = silence {
-        let help = "find the cause on a control-plane node: kubewright doctor";
+        let help = "find the cause: kubewright cluster doctor";
         return Err(Failure::plain(Code("status.broken"), silence, Some(help.into())));
     }
     let ill: Vec<&str> = rows.iter().filter(|row| !row.is_well).map(|row| row.host.name.as_str()).collect();
@@ -95,20 +107,19 @@ fn advice(arrival: &Arrival<'_>) -> String {
     let Some((host, error)) = arrival.errors.iter().find(|(host, _)| host.state == State::Present) else {
         return "see what is to be done: kubewright cluster plan FILE".into();
     };
-    let reason = error.faults().pop().map_or_else(|| error.to_string(), |fault| fault.message);
     let help = error.help().map(|help| format!("\n{help}")).unwrap_or_default();
-    format!("{}: {}{help}", host.name, table::cell(&reason))
+    format!("{}: {}{help}", host.name, table::cell(&error.reason()))
 }
 
-/// What each host that should be a node says about itself. A node of another cluster would tell of that one.
-fn statuses(arrival: &Arrival<'_>, rows: &[Row<'_>]) -> Vec<HostStatus> {
-    let mut answers = arrival.fleet.statuses();
-    let status = |row: &Row<'_>| {
+/// What each of these hosts says about itself. A node of another cluster would tell of that one.
+fn statuses(arrival: &Arrival<'_>, rows: &[&Row<'_>]) -> Vec<HostStatus> {
+    let mut answers = arrival.fleet.statuses(rows.iter().map(|row| &row.host.name));
+    let status = |row: &&Row<'_>| {
         let name = row.host.name.clone();
         let status = match (answers.remove(&name), arrival.errors.iter().find(|(host, _)| host.name == name))
         {
             (Some(answer), _) if row.state != FOREIGN => answer.map_err(|e| Failure::of(&e).reference_text),
-            (_, Some((_, error))) => Err(Failure::of(error).reference_text),
+            (_, Some((_, error))) => Err(error.reason()),
             _ => {
                 Err(arrival.off.iter().find(|it| it.host == name).map_or(&row.state, |it| &it.reason).clone())
             }
@@ -116,7 +127,7 @@ fn statuses(arrival: &Arrival<'_>, rows: &[Row<'_>]) -> Vec<HostStatus> {
         let complaint = (!row.is_well && row.state != UNCONFIRMED).then(|| row.state.clone());
         HostStatus { name, complaint, status }
     };
-    rows.iter().filter(|row| row.host.state == State::Present).map(status).collect()
+    rows.iter().map(status).collect()
 }
 
 fn row<'a>(

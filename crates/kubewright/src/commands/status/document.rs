@@ -37,7 +37,7 @@ pub(super) fn document(diagnosis: &Diagnosis, history: &History, now: Timestamp)
             ("pressures", Document::texts(node.pressures.iter().copied())),
         ])
     };
-    let attention = |Cause { fault, consequences }: &Cause| {
+    let attention = |Cause { fault, consequences, .. }: &Cause| {
         Document::Object(vec![
             ("severity", Document::text(if fault.is_error() { "error" } else { "note" })),
             ("code", Document::text(fault.code.0)),
@@ -47,6 +47,9 @@ pub(super) fn document(diagnosis: &Diagnosis, history: &History, now: Timestamp)
             ("seen", Document::texts(&fault.seen)),
             ("consequences", Document::texts(consequences.iter().map(|it| &it.message))),
         ])
+    };
+    let line = |(subject, text): (&str, String)| {
+        Document::Object(vec![("subject", Document::text(subject)), ("text", Document::text(text))])
     };
     let view = found.cluster.as_ref().ok();
     let nodes = view.map(|view| view.nodes.iter().map(node).collect()).unwrap_or_default();
@@ -81,6 +84,7 @@ pub(super) fn document(diagnosis: &Diagnosis, history: &History, now: Timestamp)
         ("firstCertificateExpires", time(first.map(|(_, end)| end))),
         ("newestSnapshot", time(backups::newest_local(found))),
         ("backups", found.backups.first().map_or(Document::Null, backups::document)),
+        ("upkeep", Document::List(super::upkeep(found, now).into_iter().map(line).collect())),
         ("backupPolicy", backups::document_of_policy(&found.situation.backups)),
         ("situation", Document::Object(situation(&(&found.situation).into()))),
         ("attention", Document::List(diagnosis.causes.iter().map(attention).collect())),

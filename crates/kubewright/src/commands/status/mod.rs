@@ -17,7 +17,7 @@ use kubeadm::situation::Summary;
 use kubeadm::token::find_kubeconfig;
 use lifecycle::doctor::{Cause, Diagnosis};
 use lifecycle::status::history;
-use lifecycle::status::{ClusterView, Node, StatusRequest};
+use lifecycle::status::{ClusterView, Node, Status, StatusRequest};
 
 use self::document::document;
 pub(super) use self::document::situation;
@@ -128,11 +128,7 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
             format!("{} of {} members respond", events.serving, events.serving + events.failures.len()),
         ));
     }
-    if let Some((name, end)) = found.certificates.first {
-        let left = human_duration::short(end.duration_since(now));
-        lines.push(("Certificates", format!("the first to expire is {name}, in {left}")));
-    }
-    lines.extend(backups::lines(found, now));
+    lines.extend(upkeep(found, now));
     let Summary { features, under_way, .. } = (&found.situation).into();
     let features = Vec::from_iter(features.iter().map(|name| feature_in_words(name).to_owned()));
     for (name, list) in [("Features", features), ("In progress", under_way)] {
@@ -143,6 +139,19 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
     let unseen: String =
         diagnosis.unseen.iter().map(|what| format!("not checked: {}\n", table::cell(what))).collect();
     format!("{}{gap}{nodes}\n{}{unseen}", table::align(&rows), attention(&diagnosis.causes, detail))
+}
+
+/// The lines about this node's certificates and backups, each with its subject.
+fn upkeep(found: &Status, now: Timestamp) -> Vec<(&'static str, String)> {
+    let certificates = match found.certificates.first {
+        Some((name, end)) if end <= now => Some(format!("{name} has expired")),
+        Some((name, end)) => Some(format!(
+            "the first to expire is {name}, in {}",
+            human_duration::short(end.duration_since(now))
+        )),
+        None => found.has_control_plane.then(|| "unknown".into()),
+    };
+    certificates.map(|text| ("Certificates", text)).into_iter().chain(backups::lines(found, now)).collect()
 }
 
 fn control_plane(view: &ClusterView) -> String {

@@ -4,11 +4,9 @@ use std::collections::BTreeMap;
 
 use lifecycle::function_check::FunctionReport;
 
+use crate::render::alike::{self, Detail};
 use crate::render::document::Document;
 use crate::render::table;
-
-/// At most this many nodes are named for one finding.
-const MAX_SHOWN_NODES: usize = 5;
 
 /// What fails on a node, each with its advice, and what could not be seen.
 fn findings(verdict: &FunctionReport) -> impl Iterator<Item = (String, Option<&'static str>)> {
@@ -41,12 +39,9 @@ pub fn note(verdicts: &BTreeMap<String, FunctionReport>) -> String {
     for (host, verdict) in verdicts {
         findings(verdict).for_each(|finding| nodes.entry(finding).or_default().push(host));
     }
-    let lines = |((sentence, advice), mut hosts): ((String, Option<&str>), Vec<&str>)| {
-        let more = hosts.len().saturating_sub(MAX_SHOWN_NODES);
-        hosts.truncate(MAX_SHOWN_NODES);
-        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+    let lines = |((sentence, advice), hosts): ((String, Option<&str>), Vec<&str>)| {
         let help = advice.map(|advice| format!("    help: {advice}\n")).unwrap_or_default();
-        format!("  {}{more}: {}\n{help}", hosts.join(", "), table::cell(&sentence))
+        format!("  {}: {}\n{help}", alike::names(&hosts, Detail::Folded), table::cell(&sentence))
     };
     let text: String = nodes.into_iter().map(lines).collect();
     if text.is_empty() { text } else { format!("\nnote: the smoke test found these problems\n{text}") }
