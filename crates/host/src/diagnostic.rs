@@ -3,12 +3,12 @@
 use std::error::Error;
 use std::{fmt, io};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::os_text::os_text;
 
 /// A stable, documented name of a failure, `area.what` (`etcd.member-unhealthy`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Code(pub &'static str);
 

@@ -1,5 +1,6 @@
 //! The observed state: asks the hosts and their cluster how they differ from the cluster file. Changes nothing.
 
+mod diagnosis;
 pub mod drift;
 pub mod etcd_members;
 pub mod manifests;

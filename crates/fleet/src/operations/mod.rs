@@ -1,6 +1,7 @@
 //! The operations: the order of work of each `cluster` command.
 
 pub mod apply;
+pub mod backup;
 mod drift;
 pub mod identity;
 pub mod machines;

@@ -5,7 +5,9 @@ use std::path::Path;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use host::{Code, Host, Secret};
-use lifecycle::backup::requests::{ListLocalBackups, ReadLocalBackup, ReadLocalBackupKey, TakeBackupBefore};
+use lifecycle::backup::requests::{
+    ListLocalBackups, ReadLocalBackup, ReadLocalBackupKey, TakeBackup, TakeBackupBefore, TakenBackup,
+};
 use lifecycle::backup::{Irreversible, LocalBackup};
 use serde_json::json;
 
@@ -23,6 +25,15 @@ pub struct BackupOnHost<'a> {
 }
 
 impl Fleet<'_> {
+    fn connection(&self, host: &str) -> Result<&Connection, FleetError> {
+        self.connections.get(host).ok_or_else(|| FleetError::unfit(host, "it is not connected", None))
+    }
+
+    /// Lets a control-plane host take a backup now. With `is_local`, the backup stays on that host, from where it can be downloaded.
+    pub fn back_up(&self, host: &str, is_local: bool) -> Result<TakenBackup, FleetError> {
+        self.connection(host)?.query(&TakeBackup { is_local })
+    }
+
     /// Lets a control-plane host take the backup before a step, and names that backup.
     pub(crate) fn back_up_before(
         &self,
@@ -30,9 +41,7 @@ impl Fleet<'_> {
         step: Irreversible,
         on_event: &dyn Fn(&str, HostEvent<'_>),
     ) -> Result<(), FleetError> {
-        let node =
-            self.connections.get(host).ok_or_else(|| FleetError::unfit(host, "it is not connected", None))?;
-        let taken = node.query(&TakeBackupBefore(step))?;
+        let taken = self.connection(host)?.query(&TakeBackupBefore(step))?;
         let warnings = taken.warnings.iter().map(|message| json!({ "event": "warning", "message": message }));
         let item = taken.name.iter().map(|name| {
             json!({ "event": "item", "kind": "backup", "name": name, "outcome": "taken", "message": step.sentence(name) })

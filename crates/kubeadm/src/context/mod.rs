@@ -12,6 +12,7 @@ pub mod question;
 pub mod rule;
 pub(crate) mod told;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cluster::api::http_proxy::HttpProxy;
@@ -64,6 +65,25 @@ impl Reporter for WithoutProgress<'_> {
     fn event(&self, event: &Event) {
         if !matches!(event, Event::Notice(_) | Event::Item(_)) {
             self.0.event(event);
+        }
+    }
+}
+
+/// Collects warnings instead of printing them, and discards other events.
+#[derive(Default)]
+pub struct WarningCollector(Mutex<Vec<String>>);
+
+impl WarningCollector {
+    /// The messages of the warnings, in their order.
+    pub fn into_messages(self) -> Vec<String> {
+        self.0.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Reporter for WarningCollector {
+    fn event(&self, event: &Event) {
+        if let Event::Warning(warning) = event {
+            self.0.lock().unwrap_or_else(PoisonError::into_inner).push(warning.message.clone());
         }
     }
 }

@@ -45,6 +45,7 @@ names! {
     ACCEPT_LOSS: bool = "accept-loss",
     COPY: str = "copy",
     CREDENTIALS: str = "credentials",
+    DOWNLOAD: str = "download",
     DRILL_EVERY: GoDuration = "drill-every",
     GONE: [String] = "gone",
     HTTP_PROXY: str = "http-proxy",

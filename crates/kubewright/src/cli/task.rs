@@ -80,6 +80,8 @@ pub enum Cluster {
     Agent,
     Relay,
     Apply,
+    Backup,
+    Doctor,
     Down,
     Drift,
     Example,

@@ -2,9 +2,12 @@
 
 mod apply;
 mod arguments;
+mod backup;
+mod doctor;
 mod drains;
 mod drift;
 mod exec;
+mod hosts;
 mod http_proxy;
 mod impact;
 mod init;
@@ -69,6 +72,8 @@ pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
         }
         Cluster::Plan => plan::run(command),
         Cluster::Apply => apply::run(command),
+        Cluster::Backup => backup::run(command),
+        Cluster::Doctor => doctor::run(command),
         Cluster::Drift => drift::run(command),
         Cluster::Exec => exec::run(command),
         Cluster::Init => init::run(command),

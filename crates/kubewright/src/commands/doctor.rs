@@ -9,7 +9,7 @@ use host::{Code, HostError};
 use kubeadm::{Context, Environment};
 use lifecycle::doctor::fix::{self, Fix, FixPlan};
 use lifecycle::doctor::{
-    Cause, Diagnosis, Fault, Step, Weight, diagnose, diagnose_with_kubeconfig, diagnose_with_pod,
+    Cause, Diagnosis, Fault, Findings, Step, Weight, diagnose, diagnose_with_kubeconfig, diagnose_with_pod,
     render_steps, repair_advice, report, watch,
 };
 use lifecycle::repair::{Gap, Obstacle, RepairRequest};
@@ -24,6 +24,7 @@ use crate::cli::task::Doctor;
 use crate::render::alike::{self, Detail};
 use crate::render::document::Document;
 use crate::render::own_voice::indent;
+use crate::render::printer::Format;
 use crate::render::{self, TextReporter};
 
 /// Dispatches the subcommands of `doctor`.
@@ -74,11 +75,17 @@ fn show(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let request = repair_request(command)?;
     let found = if_with_pod(command).unwrap_or_else(|| look(command))?;
-    let rendered = format.render(&[document(&found)]).map_err(|e| Failure::of(&e))?;
-    render::print(&rendered.unwrap_or_else(|| text(&found, detail(command))));
+    print(command, &format, &found.findings())?;
     let found =
         if command.invocation.flags.bool(names::FIX) { mend(command, found, &request)? } else { found };
     if found.is_broken() { Err(Failure::shown(Code("doctor.broken"))) } else { Ok(()) }
+}
+
+/// Prints a report in the format that the user has chosen.
+pub(super) fn print(command: &Command<'_>, format: &Format, found: &Findings) -> Result<(), Failure> {
+    let rendered = format.render(&[document(found)]).map_err(|e| Failure::of(&e))?;
+    render::print(&rendered.unwrap_or_else(|| text(found, detail(command))));
+    Ok(())
 }
 
 /// Reads the flags about lost files.
@@ -132,7 +139,7 @@ fn mend(command: &Command<'_>, found: Diagnosis, request: &RepairRequest) -> Res
         let fixed = fix::carry_out(command.context, &plan, kubeconfig(command), &progress);
         let afterwards = wait(fixed)?.map_err(|e| Failure::of(&e))?;
         let afterwards = if_with_pod(command).unwrap_or(Ok(afterwards))?;
-        render::print_error(&format!("\nAfterwards:\n\n{}", text(&afterwards, detail(command))));
+        render::print_error(&format!("\nAfterwards:\n\n{}", text(&afterwards.findings(), detail(command))));
         afterwards
     };
     if plan.lacks_named_file() { Err(Failure::shown(Code("doctor.broken"))) } else { Ok(found) }
@@ -210,7 +217,7 @@ fn run_report(command: &Command<'_>) -> Result<(), Failure> {
     let given = file(command, "the archive")?;
     let path =
         std::path::absolute(given).map_err(|source| Failure::of(&HostError::file("write", given, source)))?;
-    let diagnosis = document(&look(command)?).to_json(2);
+    let diagnosis = document(&look(command)?.findings()).to_json(2);
     let files = report::write(command.context, &path, &diagnosis).map_err(|e| Failure::of(&e))?;
     let (name, count) = (path.display().to_string(), files.len());
     let text = format!(
@@ -246,7 +253,7 @@ fn run_notify(command: &Command<'_>) -> Result<(), Failure> {
     // `HOME` is for the program. A person's own kubeconfig is no reason to notify anybody.
     let environment = &Environment { home: None, ..command.context.environment.clone() };
     let found = look(&Command { context: Context { environment, ..command.context }, ..*command })?;
-    let report = document(&found).to_json(2);
+    let report = document(&found.findings()).to_json(2);
     if command.invocation.flags.bool(names::CHECK) {
         return watch::check(command.context, program, report.as_bytes()).map_err(|e| Failure::of(&e));
     }
@@ -257,7 +264,7 @@ fn run_notify(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn text(found: &Diagnosis, detail: Detail) -> String {
+fn text(found: &Findings, detail: Detail) -> String {
     let causes = alike::faults(&found.causes, detail, |cause| &cause.fault);
     let mut text: String = causes.into_iter().map(|(first, others)| cause(first, others, detail)).collect();
     for what in &found.unseen {
@@ -267,10 +274,13 @@ fn text(found: &Diagnosis, detail: Detail) -> String {
     text
 }
 
-fn cause(Cause { fault, consequences }: &Cause, others: Option<String>, detail: Detail) -> String {
+fn cause(Cause { fault, consequences, hosts }: &Cause, others: Option<String>, detail: Detail) -> String {
     let word = if fault.is_error() { "error" } else { "note" };
     let mut text = format!("{word}[{}]: {}\n", fault.code.0, indent(&fault.message));
     let mut line = |label: &str, content: &str| text.push_str(&format!("  {label:<6} {}\n", indent(content)));
+    if !hosts.is_empty() {
+        line("host:", &alike::names(hosts, detail));
+    }
     fault.seen.iter().for_each(|seen| line("seen:", seen));
     fault.help().iter().for_each(|help| line("help:", help));
     for (consequence, others) in alike::faults(consequences, detail, |fault| fault) {
@@ -283,7 +293,7 @@ fn cause(Cause { fault, consequences }: &Cause, others: Option<String>, detail: 
     text
 }
 
-fn document(found: &Diagnosis) -> Document {
+fn document(found: &Findings) -> Document {
     let optional = |text: Option<&str>| text.map_or(Document::Null, Document::text);
     let step = |step: &Step| {
         Document::Object(vec![
@@ -307,10 +317,11 @@ fn document(found: &Diagnosis) -> Document {
             ("fix", optional(fault.fix.as_ref().map(Fix::sentence).as_deref())),
         ]
     };
-    let cause = |Cause { fault, consequences }: &Cause| {
+    let cause = |Cause { fault, consequences, hosts }: &Cause| {
         let consequences = consequences.iter().map(|one| Document::Object(fields(one))).collect();
         let mut cause = fields(fault);
         cause.push(("consequences", Document::List(consequences)));
+        cause.extend((!hosts.is_empty()).then(|| ("hosts", Document::texts(hosts))));
         Document::Object(cause)
     };
     Document::own_kind(

@@ -5,6 +5,7 @@
 # says there, `kubelet` and `api-server` are their versions, and `lacks` is how the host differs from a bundle. Each login prints `banner` first.
 # A host with `off` does not respond and its node is not Ready, and one with `locked` refuses the login.
 # Everything that hosts are told is in `log`, and how each starts its agent in its `greeting`, and what `init` got in its `configuration`.
+# `doctor` finds the causes in `causes`, and a backup fails on a host with `fails`.
 # The control socket of the last login is in its `socket`. A host with `volume` knows of a local volume on the node that is named there.
 here=${0%/*} last= name= socket= known=
 for word; do
@@ -128,6 +129,7 @@ while read -r question; do
     '{"function/'*) echo '{"Ok":null}'; continue ;;
     '"former/patches"' | '"former/edits"') echo '{"Ok":{}}'; continue ;;
     '"renewUnits"' | '"backupKey"') echo '{"Ok":null}'; continue ;;
+    '"diagnose"') echo "{\"Ok\":{\"findings\":{\"causes\":[$(has causes)],\"unseen\":[]},\"isNoNode\":false}}"; continue ;;
     '"nodes"')
         if [ -e "$host/mute" ]; then
             echo '{"Err":{"reason":"the API server does not respond","help":null}}'
@@ -140,6 +142,19 @@ while read -r question; do
     echo "$name? $question" >>"$here/log"
     case $question in
     '"edits"' | '{"listen"'* | '{"former/objects"'*) echo '{"Ok":[]}' ;;
+    '"kubeconfig"') echo "{\"Ok\":\"kubeconfig of $name\"}" ;;
+    '{"takeBackup"'*)
+        if [ -e "$host/fails" ]; then
+            echo '{"Err":{"reason":"etcd has no leader","help":null}}'
+        else
+            echo '{"Ok":{"name":"/backups/a/1.tar.age","warnings":[]}}'
+        fi
+        ;;
+    '"listLocalBackups"')
+        echo '{"Ok":[{"name":"a/1.tar.age","time":"2027-01-01T00:00:00Z","file":"/backups/a/1.tar.age","size":3,"is_newest":true}]}'
+        ;;
+    '{"readLocalBackup"'*) echo '{"Ok":"YWJj"}' ;;
+    '{"localBackupKey"'*) printf '{"Ok":"%064d"}\n' 2 ;;
     '{"fields"'*) echo '{"Ok":{"plugin":"Flannel"}}' ;;
     '{"settings"'* | '{"ownSettings"'* | '{"addons"'*) echo '{"Ok":{}}' ;;
     '{"drainNode"'*) echo '{"Ok":{"Drained":[]}}' ;;

@@ -142,17 +142,26 @@ async fn take(
     {
         return Ok(BackupBefore::default());
     }
-    let key = destination.schedule().ok_or(BackupError::NoSchedule)?.key_file(context);
     let occasion = if step == Irreversible::Restore { Occasion::BeforeRestore } else { Occasion::Now };
-    let sent = send(context, &destination, &key, occasion, Ownership::Respect).await?;
+    let (name, flaw) = take_at(context, &destination, occasion).await?;
+    Ok(BackupBefore { name: Some(name), warnings: Vec::from_iter(flaw) })
+}
+
+/// Takes a backup with the key of its schedule. Returns its name with its target, and a sentence if it could not rebuild the cluster.
+pub(super) async fn take_at(
+    context: Context<'_>,
+    destination: &Destination,
+    occasion: Occasion,
+) -> Result<(String, Option<String>), BackupError> {
+    let key = destination.schedule().ok_or(BackupError::NoSchedule)?.key_file(context);
+    let sent = send(context, destination, &key, occasion, Ownership::Respect).await?;
     let name =
         format!("{}/{}", destination.address(), sent.stored.last().ok_or(BackupError::Changed)?.path());
-    let warnings = match sent.flaw {
-        Some(flaw @ Flaw::Unchecked(_)) => return Err(BackupError::Flawed { name, flaw }),
+    match sent.flaw {
+        Some(flaw @ Flaw::Unchecked(_)) => Err(BackupError::Flawed { name, flaw }),
         Some(Flaw::Unrestorable(reason)) => {
-            vec![format!("this backup cannot rebuild the cluster on empty hosts: {reason}")]
+            Ok((name, Some(format!("this backup cannot rebuild the cluster on empty hosts: {reason}"))))
         }
-        None => Vec::new(),
-    };
-    Ok(BackupBefore { name: Some(name), warnings })
+        None => Ok((name, None)),
+    }
 }

@@ -147,7 +147,8 @@ pub fn key_in(context: Context<'_>, directory: &Path, file: &Path) -> Option<Pat
         .ignore_for_hint(|| first_that_opens(context, files_in(context, directory).ok()?, file))
 }
 
-fn first_that_opens(
+/// The first of these files that has the key of a backup or of a snapshot.
+pub fn first_that_opens(
     context: Context<'_>,
     keys: impl IntoIterator<Item = PathBuf>,
     file: &Path,

@@ -45,7 +45,7 @@ mod unschedule;
 
 pub use before::{BackupBefore, Irreversible, before};
 pub use catalog::{Catalog, fetch};
-pub use cluster_key::{key_for, key_in};
+pub use cluster_key::{first_that_opens, key_for, key_in};
 pub use delete::{Unwanted, delete};
 pub use directories::add as note_backup;
 pub use drill::{Drill, drill_backup, drill_file};

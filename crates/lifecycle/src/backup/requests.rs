@@ -5,10 +5,15 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use host::failed_reads::AfterFailedRead;
+use kubeadm::Context;
+use kubeadm::context::WarningCollector;
 use serde::{Deserialize, Serialize};
 
-use super::before::take_before;
-use super::{BackupBefore, Irreversible, LocalBackup, WaitingBackup, cluster_key, cluster_uid, local};
+use super::before::{take_at, take_before};
+use super::{
+    BackupBefore, Destination, Irreversible, LocalBackup, Location, Occasion, Schedule, WaitingBackup,
+    cluster_key, cluster_uid, local, snapshot_timer,
+};
 use crate::protocol::{Agent, Refusal, Request};
 
 /// Reports the UID of the host's cluster.
@@ -80,6 +85,47 @@ impl Request for TakeBackupBefore {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(take_before(agent.context, self.0).await?)
+    }
+}
+
+/// Takes a backup now, by the host's schedule. A host without one keeps it in the default directory, and gets no schedule.
+#[derive(Serialize, Deserialize)]
+pub struct TakeBackup {
+    /// Whether the backup stays on the host even if there is a remote target.
+    pub is_local: bool,
+}
+
+/// The answer to [`TakeBackup`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct TakenBackup {
+    /// The backup, with its target or directory.
+    pub name: String,
+    /// A sentence, if the backup could not rebuild the cluster on empty hosts.
+    pub flaw: Option<String>,
+    /// What else the user must learn.
+    pub warnings: Vec<String>,
+}
+
+impl Request for TakeBackup {
+    type Answer = TakenBackup;
+    const NAME: &str = "takeBackup";
+    const DOING: &str = TakeBackupBefore::DOING;
+    const TIMEOUT: Duration = TakeBackupBefore::TIMEOUT;
+    const AFTER_FAILED_READ: AfterFailedRead = AfterFailedRead::Continue;
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        let warnings = WarningCollector::default();
+        let context = Context { reporter: &warnings, ..agent.context };
+        snapshot_timer::convert(context).await?;
+        let schedule =
+            if self.is_local { Schedule::load(context, Location::Local) } else { Schedule::main(context) };
+        let destination = match schedule? {
+            Some(schedule) => Destination::Scheduled(schedule),
+            None => Destination::Once(local::default_schedule(context).await?),
+        };
+        let (name, flaw) = take_at(context, &destination, Occasion::Now).await?;
+        context.name_failed_reads();
+        Ok(TakenBackup { name, flaw, warnings: warnings.into_messages() })
     }
 }
 

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use host::ShellWord;
+use serde::{Deserialize, Serialize};
 
 use super::look::Look;
 
@@ -11,7 +12,7 @@ const KUBECTL: &str = "kubectl";
 const ALWAYS_THERE: [&str; 2] = ["kubewright", "kill"];
 
 /// What following a step means.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StepKind {
     /// The command changes something, and can be run as it is.
     Repair,
@@ -24,7 +25,7 @@ pub enum StepKind {
 }
 
 /// The machine on which a step is carried out.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StepPlace {
     /// The machine that was diagnosed.
     Here,
@@ -37,7 +38,8 @@ pub enum StepPlace {
 }
 
 /// One step of the advice on a fault.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
 pub struct Step {
     pub kind: StepKind,
     pub place: StepPlace,

@@ -2,16 +2,21 @@
 
 use std::collections::HashMap;
 
+use serde::{Deserialize, Serialize};
+
 use super::fault::{Fault, Weight};
 
 /// Pairs of codes. The advice for the second works only once the first is repaired, whatever their parts are.
 const PREREQUISITES: [(&str, &str); 1] = [("doctor.certificate-expired", "doctor.address-lost")];
 
 /// A fault that no other explains, with those that it explains.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
 pub struct Cause {
     pub fault: Fault,
     pub consequences: Vec<Fault>,
+    /// The hosts that have found the fault. Empty in the diagnosis of one machine.
+    pub hosts: Vec<String>,
 }
 
 /// Groups faults under their root causes, ordered by part and by [`PREREQUISITES`], with notes last.
@@ -38,6 +43,7 @@ pub(super) fn arrange(mut faults: Vec<Fault>, overload: Option<Fault>) -> Vec<Ca
     let cause = |(index, fault): (usize, Fault)| Cause {
         fault,
         consequences: std::mem::take(&mut consequences[index]),
+        hosts: Vec::new(),
     };
     let mut causes: Vec<Cause> = causes.into_iter().map(cause).collect();
     put_prerequisites_first(&mut causes);
@@ -47,12 +53,12 @@ pub(super) fn arrange(mut faults: Vec<Fault>, overload: Option<Fault>) -> Vec<Ca
     if !slow.is_empty() {
         let consequences = slow.into_iter().map(|cause| cause.fault).collect();
         let first_note = causes.partition_point(|cause| cause.fault.is_error());
-        causes.insert(first_note, Cause { fault: overload, consequences });
+        causes.insert(first_note, Cause { fault: overload, consequences, hosts: Vec::new() });
     }
     causes
 }
 
-fn put_prerequisites_first(causes: &mut [Cause]) {
+pub(super) fn put_prerequisites_first(causes: &mut [Cause]) {
     for (first, second) in PREREQUISITES {
         let waiting = causes.iter().position(|cause| cause.fault.code.0 == second);
         if let Some(later) = waiting.and_then(|index| causes.get_mut(index..)) {

@@ -1,13 +1,14 @@
 //! The findings of rules.
 
 use host::Code;
+use serde::{Deserialize, Serialize};
 
 use super::advice::{Step, render_steps};
 use super::fix::Fix;
 use super::part::Part;
 
 /// How a fault relates to other faults.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Weight {
     /// A root cause, from which other faults may follow.
     Cause,
@@ -18,7 +19,8 @@ pub enum Weight {
 }
 
 /// One thing that a rule has found.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
 pub struct Fault {
     pub code: Code,
     pub part: Part,

@@ -18,6 +18,7 @@ mod events_override;
 mod fault;
 pub mod fix;
 mod function;
+mod hosts;
 mod kubectl_config;
 mod load;
 mod look;
@@ -26,6 +27,7 @@ mod own_node;
 mod part;
 mod pressure;
 pub mod report;
+pub mod requests;
 mod rules;
 mod system_pod;
 mod unseen;
@@ -42,6 +44,7 @@ use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use host::Diagnostic;
 use kubeadm::Context;
 use kubeadm::token::find_kubeconfig;
+use serde::{Deserialize, Serialize};
 
 use crate::function_check::FunctionDepth;
 use crate::repair::{self, RepairPlan};
@@ -50,6 +53,7 @@ use crate::status::{self, Status, StatusRequest};
 pub use advice::{Step, StepKind, StepPlace, render_steps};
 pub use chain::Cause;
 pub use fault::{Fault, Weight};
+pub use hosts::{HostDiagnosis, merge};
 pub use part::Part;
 pub use rules::files::advice as repair_advice;
 
@@ -74,6 +78,28 @@ pub struct Diagnosis {
     pub causes: Vec<Cause>,
     /// What could not be inspected, and after a colon why.
     pub unseen: Vec<String>,
+}
+
+/// What a report of `doctor` says, for one machine or for all hosts of a cluster.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
+pub struct Findings {
+    /// The root causes, in the order in which to investigate them. Notes come last.
+    pub causes: Vec<Cause>,
+    /// What could not be inspected, and after a colon why.
+    pub unseen: Vec<String>,
+}
+
+impl Findings {
+    /// The last line of a report without errors. Only one that has seen everything says that nothing is broken.
+    pub fn verdict(&self) -> Option<String> {
+        (!self.is_broken()).then(|| unseen::verdict(&self.unseen))
+    }
+
+    /// Whether there is an error, and not only notes.
+    pub fn is_broken(&self) -> bool {
+        self.causes.iter().any(|cause| cause.fault.is_error())
+    }
 }
 
 /// Diagnoses as the command `doctor` does, with the kubeconfig that the user has named, if any.
@@ -179,9 +205,9 @@ impl Diagnosis {
         if self.causes.iter().any(is_of_node) { NodeState::Broken } else { NodeState::Working }
     }
 
-    /// The last line of a diagnosis without errors. Only one that has seen everything says that nothing is broken.
-    pub fn verdict(&self) -> Option<String> {
-        (!self.is_broken()).then(|| unseen::verdict(&self.unseen))
+    /// What the report says.
+    pub fn findings(&self) -> Findings {
+        Findings { causes: self.causes.clone(), unseen: self.unseen.clone() }
     }
 
     /// Whether there is an error, and not only notes.

@@ -1,7 +1,9 @@
 //! The parts of a node and a cluster, and their dependencies.
 
+use serde::{Deserialize, Serialize};
+
 /// A part that can be broken, in the order in which to investigate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Part {
     Machine,
     Runtime,

@@ -153,7 +153,7 @@ mod tests {
         let node = |name: &str| Fault::effect(Part::Node, Code("lost"), "").on(name);
         let pods = Fault::effect(Part::Pods, Code("pods"), "");
         let fault = Fault::cause(Part::Proxy, Code("proxy"), "");
-        let cause = Cause { fault, consequences: vec![node("a"), pods, node("b")] };
+        let cause = Cause { fault, consequences: vec![node("a"), pods, node("b")], hosts: Vec::new() };
         assert_eq!(news(&cause).collect::<Vec<_>>(), ["proxy ", "lost a", "lost b"]);
     }
 

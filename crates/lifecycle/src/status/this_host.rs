@@ -1,18 +1,17 @@
 //! What this machine knows without asking the cluster.
 
-use std::sync::{Mutex, PoisonError};
-
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
 use host::Observe;
 use host::service::Query;
 use jiff::Timestamp;
+use kubeadm::Context;
 use kubeadm::certs::{
     CertsRequest, Expirations, KUBELET_SERVING, State, Story, check_expiration, kubelet_expirations,
 };
+use kubeadm::context::WarningCollector;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::manifest::certificates_dir;
-use kubeadm::{Context, Event, Reporter};
 
 use super::StatusRequest;
 use crate::rotation;
@@ -32,18 +31,6 @@ pub struct Certificates {
     pub warnings: Vec<String>,
 }
 
-/// Collects warnings instead of printing them.
-#[derive(Default)]
-struct Listener(Mutex<Vec<String>>);
-
-impl Reporter for Listener {
-    fn event(&self, event: &Event) {
-        if let Event::Warning(warning) = event {
-            self.0.lock().unwrap_or_else(PoisonError::into_inner).push(warning.message.clone());
-        }
-    }
-}
-
 /// Whether this machine has a part of a control plane, and which components it lacks.
 pub(super) fn control_plane(host: &dyn Observe) -> (bool, Vec<&'static str>) {
     let is_there = |component: Component| host.exists(component.manifest().as_ref());
@@ -58,7 +45,7 @@ pub(super) async fn certificates(
     request: &StatusRequest,
     has_control_plane: bool,
 ) -> Certificates {
-    let listener = Listener::default();
+    let listener = WarningCollector::default();
     let quiet = Context { reporter: &listener, ..context };
     if !has_control_plane {
         let kubelet = kubelet_expirations(quiet, &certificates_dir(context.host), context.clock.now());
@@ -70,7 +57,7 @@ pub(super) async fn certificates(
     let certs =
         CertsRequest { config: None, certificates: String::new(), kubeconfig: request.kubeconfig.clone() };
     let found = check_expiration(quiet, &certs, Story::Untold).await;
-    let mut warnings = listener.0.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let mut warnings = listener.into_messages();
     let found = found.inspect_err(|e| warnings.push(host::Diagnostic::of(e).one_line())).ok();
     warnings.extend(rotation::reminder(context));
     // No client can verify the serving certificate that a kubelet has signed itself, so nothing happens when it expires.

@@ -1,10 +1,12 @@
 //! The components that run as static Pods.
 
+use serde::{Deserialize, Serialize};
+
 use crate::artifacts::layout;
 use crate::artifacts::patches::PatchTarget;
 
 /// A component of the control plane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Component {
     Etcd,
     KubeApiServer,

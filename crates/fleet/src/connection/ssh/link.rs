@@ -8,6 +8,7 @@ use lifecycle::addons::manifests::requests::{CheckReadiness, CheckReleaseReadine
 use lifecycle::agent::requests::{
     ConfirmClusterLock, LockCluster, LockHost, ObserveFacts, ObserveSituation, RelockHost, UnlockCluster,
 };
+use lifecycle::doctor::requests::Diagnose;
 use lifecycle::function_check::requests::{
     ChooseTrialPod, DeleteTrialPod, MarkUnchecked, ObserveFunctionTargets, ObserveRoom, ProbeFunction,
     ProbeImagePulls,
@@ -39,6 +40,7 @@ const REPEATABLE: &[&str] = &[
     CheckReleaseReadiness::NAME,
     ConfirmClusterLock::NAME,
     DeleteTrialPod::NAME,
+    Diagnose::NAME,
     DrainNode::NAME,
     ChooseTrialPod::NAME,
     ListNodes::NAME,

@@ -130,6 +130,28 @@ The exit status is 0 if the rehearsal has passed, 1 if it has failed, and 2 if i
     .example("  {program} upgrade rehearse v1.37.3")
     .offered(OURS);
 
+pub const CLUSTER_BACKUP: Command = Command::run(
+    Task::Cluster(Cluster::Backup),
+    "backup [file]",
+    "Take an encrypted backup of the cluster now",
+    &[&[Flag::text("download", "", "Download the backup to this new file, or into this directory.")], EVENT_OUTPUT],
+)
+.takes(Positionals::AtMost(1))
+.long(
+    r#"One control-plane host takes the backup, and sends it to the remote target. Without a target, or with --download, the backup stays on
+that host. As after a scheduled backup, the oldest ones beyond the number to keep are deleted. Nothing restarts.
+
+A downloaded file is encrypted, appears only after it has been verified, and never replaces a file. If this machine lacks its key, the
+key is saved beside the cluster file, where 'cluster restore' finds it. Only you can read the two files."#,
+)
+.example(
+    r#"  {program} cluster backup
+
+  # Keep a backup on this machine, and restore it later
+  {program} cluster backup --download prod.tar.age
+  {program} cluster restore --copy prod.tar.age"#,
+);
+
 pub const CLUSTER_RESTORE: Command = Command::run(
     Task::Cluster(Cluster::Restore),
     "restore [file] [abort]",

@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::backup::{CLUSTER_RESTORE, CLUSTER_ROTATE_KEY, TAKE_OVER};
+use super::backup::{CLUSTER_BACKUP, CLUSTER_RESTORE, CLUSTER_ROTATE_KEY, TAKE_OVER};
 use super::rotate_ca::CLUSTER_ROTATE_CA;
 use super::shared::{DOWNLOADS, EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
@@ -30,7 +30,7 @@ const BATCHES: &[Flag] = &[
 pub const CLUSTER: Command = Command::group(
     "cluster",
     "Create and change a whole cluster from one file, over SSH",
-    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, super::patch::CLUSTER_PATCH, CLUSTER_RESTORE, CLUSTER_ROTATE_CA, CLUSTER_ROTATE_KEY, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, RELAY],
+    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, super::doctor::CLUSTER_DOCTOR, KUBECONFIG, EXEC, super::patch::CLUSTER_PATCH, CLUSTER_BACKUP, CLUSTER_RESTORE, CLUSTER_ROTATE_CA, CLUSTER_ROTATE_KEY, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, RELAY],
 )
 .long(
     r#"The file names the hosts, and what each of them is. Kubewright copies itself to the hosts and runs there: it makes the same nodes
@@ -157,11 +157,11 @@ On a cluster that Kubewright did not create, begin with --accept."#,
 const STATUS: Command = Command::run(
     Task::Cluster(Cluster::Status),
     "status [file]",
-    "Show whether the hosts are nodes that are ready",
+    "Show whether the hosts are ready nodes, and the backups and certificates",
     &[&[super::status::HTML], PRINT],
 )
 .takes(Positionals::AtMost(1))
-.long("The exit status is 1 if a host cannot be reached, or is not the node that the file asks for.");
+.long("The exit status is 1 if a host cannot be reached, or is not the node that the file asks for. Old backups and expiring\ncertificates do not change it; 'cluster doctor' checks those.");
 
 const KUBECONFIG: Command =
     Command::run(Task::Cluster(Cluster::Kubeconfig), "kubeconfig [file]", "Print a kubeconfig of the administrator, for this machine", &[])
@@ -184,6 +184,7 @@ const EXEC: Command = Command::run(
     &[&[HOSTS, SERIAL]],
 )
 .takes(Positionals::Any)
+.long("In the command, 'kubewright' is the release of this machine, also on hosts that have none installed.")
 .example(
     r#"  {program} cluster exec -- uptime
 

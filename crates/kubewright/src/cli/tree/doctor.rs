@@ -6,7 +6,7 @@ use super::OURS;
 use super::shared::{ALL_NODES, EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
-use crate::cli::task::{Doctor, Task};
+use crate::cli::task::{Cluster, Doctor, Task};
 
 pub const DOCTOR: Command =
     Command::run(Task::Doctor(Doctor::Show), "doctor", "Find out why a node or a cluster does not work", &[&[KUBECONFIG_SEARCHED, ALL_NODES, WITH_POD, FIX, YES], REPAIR, PRINT])
@@ -118,3 +118,19 @@ const NOTIFY: Command = Command::run(
     &[&[KUBECONFIG_SEARCHED, Flag::switch("check", "Run the program even if nothing has changed, and remember nothing.")]],
 )
 .takes(Positionals::AtMost(1)).hidden();
+
+pub const CLUSTER_DOCTOR: Command =
+    Command::run(Task::Cluster(Cluster::Doctor), "doctor [file]", "Find out why the cluster or one of its hosts does not work", &[&[ALL_NODES], PRINT])
+        .takes(Positionals::AtMost(1))
+        .long(
+            r#"Runs 'doctor' on all hosts, and prints one report. A fault that several hosts find is shown once, with their names. It also works if
+the API server is down, and on hosts that kubeadm has set up. Changes nothing but the Kubewright binary that it uploads to each host.
+
+The exit status is 1 if something is broken, or if a host is unreachable."#,
+        )
+        .example(
+            r#"  {program} cluster doctor
+
+  # Fix what needs no judgement on one host
+  {program} cluster exec --hosts w1 -- kubewright doctor --fix --yes"#,
+        );

@@ -1,6 +1,6 @@
 //! `cluster exec`: one command on all hosts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use fleet::FleetError;
 use fleet::connection::hosts::Dated;
@@ -8,9 +8,9 @@ use fleet::file::{ClusterFile, HostSpec, Role, State};
 use fleet::observed::refuse_other_nodes;
 use host::Code;
 use host::diagnostic::ExitStatus;
-use host::diagnostic::Explain;
 
-use super::{Command, Failure, connect_except, file, operands, refuse_empty};
+use super::hosts::connect_only;
+use super::{Command, Failure, file, operands, refuse_empty};
 use crate::cli::names;
 use crate::render;
 
@@ -32,7 +32,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     };
     let targets: Vec<&HostSpec> = file.hosts.iter().filter(is_target).collect();
     let width = targets.iter().map(|host| host.name.len()).max().unwrap_or_default();
-    let arrival = connect_except(command, &file, &all_but(&file, &targets))?;
+    let arrival = connect_only(command, &file, |host| is_target(&host))?;
     check_identity(command, &file, &targets, &arrival.hosts)?;
     let is_serial = command.invocation.flags.bool(names::SERIAL);
     let unreached = arrival.errors.into_iter().map(|(host, error)| (host.name.clone(), error));
@@ -53,9 +53,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return Ok(());
     }
     for (host, error) in &failed {
-        let faults: Vec<String> = error.faults().into_iter().map(|fault| fault.message).collect();
-        let cause = if faults.is_empty() { Failure::of(error).reference_text } else { faults.join("; ") };
-        render::print_error(&format!("{host:width$}  {cause}\n"));
+        render::print_error(&format!("{host:width$}  {}\n", error.reason()));
     }
     let names: Vec<&str> = failed.iter().map(|(host, _)| host.as_str()).collect();
     let message =
@@ -78,15 +76,11 @@ fn check_identity(
     };
     let mut hosts = reached.clone();
     if reached.values().any(is_in_doubt) {
-        let is_other = |host: &&HostSpec| targets.iter().all(|target| target.name != host.name);
-        let others: Vec<&HostSpec> = file.present(Role::ControlPlane).filter(is_other).collect();
-        hosts.extend(connect_except(command, file, &all_but(file, &others))?.hosts);
+        let is_other = |host: &HostSpec| {
+            (host.role, host.state) == (Role::ControlPlane, State::Present)
+                && targets.iter().all(|target| target.name != host.name)
+        };
+        hosts.extend(connect_only(command, file, is_other)?.hosts);
     }
     refuse_other_nodes(file, &hosts, reached).map_err(|e| Failure::of(&e))
-}
-
-/// The names of the file's other hosts.
-fn all_but(file: &ClusterFile, hosts: &[&HostSpec]) -> BTreeSet<String> {
-    let names: BTreeSet<&String> = hosts.iter().map(|host| &host.name).collect();
-    file.hosts.iter().map(|host| &host.name).filter(|name| !names.contains(name)).cloned().collect()
 }

@@ -4,12 +4,13 @@ use std::path::PathBuf;
 
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
+use serde::{Deserialize, Serialize};
 
 /// The kubelet's flag for the name of its Node.
 pub(super) const NODE_NAME: &str = "hostname-override";
 
 /// A change that fixes a fault.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fix {
     /// Starts a service.
     Start(&'static str),

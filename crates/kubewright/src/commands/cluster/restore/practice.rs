@@ -11,7 +11,8 @@ use kubeadm::observed::workload_hold::WorkloadHold;
 use lifecycle::etcd::restore_notes::TWIN_WORKLOADS_START;
 
 use crate::commands::Command;
-use crate::commands::cluster::{connect_except, warn};
+use crate::commands::cluster::hosts::connect_only;
+use crate::commands::cluster::warn;
 use crate::render::table;
 
 const WORKLOADS_STAY_STOPPED: &str = "The workloads stay stopped, because they have the original's Secrets and would act on its \
@@ -68,8 +69,7 @@ pub(super) fn missing_hold(observed: &ObservedHold, is_practice: bool) -> Option
 
 /// Warns if the workloads are held, for a command that makes a practice cluster the original's successor.
 pub(in crate::commands::cluster) fn warn_of_hold(command: &Command<'_>, file: &ClusterFile, path: &Path) {
-    let workers = file.hosts.iter().filter(|host| host.role != Role::ControlPlane);
-    let Ok(arrival) = connect_except(command, file, &workers.map(|host| host.name.clone()).collect()) else {
+    let Ok(arrival) = connect_only(command, file, |host| host.role == Role::ControlPlane) else {
         return warn(command, vec!["it is unknown whether a practice restore holds the workloads".into()]);
     };
     let observed = arrival.fleet.observe_workload_hold();

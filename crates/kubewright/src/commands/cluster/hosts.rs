@@ -1,0 +1,49 @@
+//! Connects to only those hosts that a command needs.
+
+use fleet::FleetError;
+use fleet::connection::hosts::{Arrival, Fleet};
+use fleet::file::{ClusterFile, HostSpec, Role};
+use fleet::observed::{member, refuse_other_nodes};
+use host::Code;
+
+use super::{Command, Failure, connect_except, warn};
+
+/// Connects to the hosts that `is_needed` accepts.
+pub(super) fn connect_only<'f>(
+    command: &Command<'_>,
+    file: &'f ClusterFile,
+    is_needed: impl Fn(&HostSpec) -> bool,
+) -> Result<Arrival<'f>, Failure> {
+    let skipped = file.hosts.iter().filter(|host| !is_needed(host));
+    connect_except(command, file, &skipped.map(|host| host.name.clone()).collect())
+}
+
+/// Does work that any control-plane node can do. It connects to one after the other until one succeeds, and warns of the failures.
+pub(super) fn on_one_control_plane<'f, T>(
+    command: &Command<'_>,
+    file: &'f ClusterFile,
+    work: impl Fn(&Fleet<'f>, &str) -> Result<T, FleetError>,
+) -> Result<(Fleet<'f>, &'f str, T), Failure> {
+    let mut failures = Vec::new();
+    for HostSpec { name, .. } in file.present(Role::ControlPlane) {
+        let Arrival { fleet, hosts, errors, .. } = connect_only(command, file, |host| host.name == *name)?;
+        failures.extend(errors.into_iter().map(|(_, error)| (name, error)));
+        let work_if_node = |()| member(file, &hosts).map(|_| work(&fleet, name)).transpose();
+        match refuse_other_nodes(file, &hosts, &hosts).and_then(work_if_node) {
+            Ok(Some(result)) => {
+                let warning =
+                    |(host, error): (&String, FleetError)| format!("{host} was skipped: {}", error.reason());
+                warn(command, failures.into_iter().map(warning).collect());
+                return Ok((fleet, name.as_str(), result));
+            }
+            Ok(None) => {}
+            Err(error) => failures.push((name, error)),
+        }
+    }
+    let none = || {
+        let help = "create the cluster: kubewright cluster apply";
+        Failure::plain(Code("cluster.none"), "no host is a control-plane node yet", Some(help.into()))
+    };
+    Err(FleetError::join(failures.into_iter().map(|(_, error)| error).collect())
+        .map_or_else(none, |e| Failure::of(&e)))
+}
