@@ -21,6 +21,8 @@ pub mod names {
     pub const BACKUP_TIMER: &str = "kubewright-etcd-backup";
     pub const DRILL_TIMER: &str = "kubewright-etcd-drill";
     pub const DOCTOR_TIMER: &str = "kubewright-doctor";
+    /// The administrator installs this timer, from `examples/prometheus`.
+    pub const METRICS_TIMER: &str = "kubewright-metrics";
     pub const PROXY_SERVICE: &str = "kubewright-proxy";
     /// The settings of backups, and what `cluster apply` has brought for them, in the state directory.
     pub const BACKUPS: &str = "backup";

@@ -54,8 +54,7 @@ pub(crate) const OWN_UNITS: [OwnUnit; 11] = {
         unit(BACKUP_TIMER, Timer, Some("etcd snapshot send"), "this node sends no backups"),
         unit(DRILL_TIMER, Timer, Some("etcd drill"), "this node runs no restore drills"),
         unit(super::names::DOCTOR_TIMER, Timer, Some("doctor notify"), "this node sends no alerts"),
-        // The administrator installs this timer, from `examples/prometheus`.
-        unit("kubewright-metrics", Timer, None, "the metrics of this node are not updated"),
+        unit(super::names::METRICS_TIMER, Timer, None, "the metrics of this node are not updated"),
         unit(
             "kubewright-endpoint-refresh",
             Timer,

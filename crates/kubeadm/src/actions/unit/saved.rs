@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use super::timer::{environment_file, require_systemd};
 use super::{DIRECTORY, exposed, renew, words_of};
 use crate::situation::IdleUnit;
-use crate::situation::names::{APPROVER_TIMER, DOCTOR_TIMER, RENEWAL_TIMER};
+use crate::situation::names::{APPROVER_TIMER, DOCTOR_TIMER, METRICS_TIMER, RENEWAL_TIMER};
 
 /// The timers of backups are left out, because the original cluster may still use their target. The proxy installs its own.
-const SAVED: [&str; 3] = [APPROVER_TIMER, RENEWAL_TIMER, DOCTOR_TIMER];
+const SAVED: [&str; 4] = [APPROVER_TIMER, RENEWAL_TIMER, DOCTOR_TIMER, METRICS_TIMER];
 
 /// The files of a timer. Its variables may have the password of a proxy.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
