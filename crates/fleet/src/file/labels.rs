@@ -1,11 +1,21 @@
-//! Validates the labels that a kubelet sets when it registers its node.
+//! Validates the labels of a host.
 
 use cluster::api::dns_name::is_valid_subdomain;
+use cluster::artifacts::node::CONTROL_PLANE_LABEL;
 use cluster::artifacts::node_labels::is_allowed;
 
 const MAX_LABEL_LENGTH: usize = 63;
 
-/// Returns why a kubelet cannot set this label, or `None` if it can.
+/// The domains that Kubernetes reserves for administrators. A kubelet may not set their labels, so `cluster apply` does.
+const OF_ADMINISTRATORS: [&str; 2] = [".node-role.kubernetes.io", ".node-restriction.kubernetes.io"];
+
+/// Whether a cluster file can give a node the label with this name.
+pub(super) fn is_settable(key: &str) -> bool {
+    let domain = format!(".{}", key.split_once('/').map_or("", |(domain, _)| domain));
+    is_allowed(key) || key != CONTROL_PLANE_LABEL && OF_ADMINISTRATORS.iter().any(|it| domain.ends_with(it))
+}
+
+/// Returns why a cluster file cannot have this label, or `None` if it can.
 pub(crate) fn fault(key: &str, value: &str) -> Option<String> {
     let (domain, name) = key.split_once('/').map_or((None, key), |(domain, name)| (Some(domain), name));
     if !is_word(name) || domain.is_some_and(|domain| !is_valid_subdomain(domain)) {
@@ -16,9 +26,12 @@ pub(crate) fn fault(key: &str, value: &str) -> Option<String> {
             "{value:?} cannot be the value of a label: use at most {MAX_LABEL_LENGTH} letters, digits, - _ and ."
         ));
     }
-    (!is_allowed(key)).then(|| {
+    if key == CONTROL_PLANE_LABEL {
+        return Some(format!("the label {key} follows from the host's role; write role: control-plane"));
+    }
+    (!is_settable(key)).then(|| {
         format!(
-            "a node cannot give itself the label {key}; set it later: kubectl label node NAME {key}={value}"
+            "Kubernetes reserves the label {key}; to set it anyway: kubectl label node NAME {key}={value}"
         )
     })
 }
@@ -49,6 +62,9 @@ mod tests {
         check("disk", "a b", "cannot be the value");
         check("disk", "-a", "cannot be the value");
         check("disk", &"a".repeat(64), "cannot be the value");
-        check("node-role.kubernetes.io/worker", "", "kubectl label node");
+        check("node-role.kubernetes.io/worker", "", "");
+        check("example.org.node-restriction.kubernetes.io/fips", "true", "");
+        check("node-role.kubernetes.io/control-plane", "", "write role");
+        check("topology.kubernetes.io/rack", "a", "kubectl label node");
     }
 }

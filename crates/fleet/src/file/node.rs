@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::path::Path;
 
-use cluster::artifacts::node_labels::{REGION, ZONE};
+use cluster::artifacts::node_labels::{REGION, ZONE, is_allowed};
 use lifecycle::agent::facts::HostFacts;
 use lifecycle::settings::own_settings::{Arguments, NODE_IP, OwnSettings};
 use serde_json::{Value, json};
@@ -82,8 +82,8 @@ impl HostSpec {
 
     fn registration(&self) -> Value {
         let argument = |name: &str, value: String| json!({ "name": name, "value": value });
-        let labels = self.labels.iter().map(|(name, value)| format!("{name}={value}"));
-        let labels = labels.collect::<Vec<_>>().join(",");
+        let labels = self.labels.iter().filter(|(name, _)| is_allowed(name));
+        let labels = labels.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(",");
         let labels = (!labels.is_empty()).then(|| argument("node-labels", labels));
         let address = self.internal_address.map(|address| argument(NODE_IP, address.to_string()));
         let others = self.kubelet_extra_args.iter().map(|it| json!(it));

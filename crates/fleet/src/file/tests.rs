@@ -101,7 +101,8 @@ fn what_a_node_cannot_get_is_refused() {
         "zone: a\n  labels: {topology.kubernetes.io/zone: b}",
         &["c.yaml:9:41: zone says a, and this label says b"],
     );
-    check("labels: {node-role.kubernetes.io/worker: ''}", &["c.yaml:8:44: a node cannot give itself"]);
+    check("labels: {node-role.kubernetes.io/worker: ''}", &[]);
+    check("labels: {topology.kubernetes.io/rack: a}", &["c.yaml:8:41: Kubernetes reserves the label"]);
     check(
         "kubeletExtraArgs: [{name: node-labels, value: a=b}]",
         &["c.yaml:8:21: write node-labels under labels"],

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cluster::artifacts::node::CONTROL_PLANE_LABEL;
+use cluster::artifacts::node_labels::is_allowed;
 use kubeadm::secrets::HIDDEN;
 use lifecycle::addons::manifests::ObjectId;
 use lifecycle::drift::Edit;
@@ -155,6 +156,12 @@ pub(crate) fn differences(host: &HostSpec, node: &KnownNode, named_taints: Optio
     let labels = compare(Kind::Label, &wanted.labels, &node.applied.labels, &node.marks.labels);
     let taints = compare(Kind::Taint, &wanted.taints, &applied, &node.marks.taints);
     labels.chain(taints).collect()
+}
+
+/// Returns the labels that a new node still lacks, because its kubelet may not set them.
+pub(crate) fn of_new_node(host: &HostSpec) -> Vec<Difference> {
+    let lacking = host.labels.iter().filter(|(name, _)| !is_allowed(name));
+    lacking.map(|(name, value)| Difference::new(Kind::Label, name, None, Some(value.clone()))).collect()
 }
 
 type Values = BTreeMap<String, String>;

@@ -86,7 +86,7 @@ impl Run<'_> {
     fn welcome(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
         let supplies = |step: &Step| step.action.needs_bundle() && step.host == site.host.name;
         self.fleet.remember_new_node(site, self.order.plan.steps.iter().any(supplies))?;
-        mark(member, site.host, &[])
+        mark(member, site.host, &drift::of_new_node(site.host))
     }
 }
 
