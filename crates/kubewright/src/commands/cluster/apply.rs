@@ -1,11 +1,13 @@
 //! `cluster apply`: brings the hosts in line with the cluster file.
 
+mod next_steps;
+
 use std::path::Path;
 
 use fleet::operations::apply::Scope;
-use fleet::plan::Plan;
+use fleet::plan::{Action, Plan};
 use host::Code;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::operator::convergence;
 use super::plan::KIND;
@@ -27,7 +29,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         if std::mem::take(&mut may_be_held) {
             practice::warn_of_hold(command, &file, &path);
         }
-        command.report("", report);
+        let mut done = report["done"].as_array().into_iter().flatten();
+        let is_new = done.any(|step| step["action"] == json!(Action::Init));
+        command.report(&if is_new { next_steps::text(&file, &path) } else { String::new() }, report);
     })
 }
 
