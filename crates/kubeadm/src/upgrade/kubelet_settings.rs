@@ -13,6 +13,7 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::upload;
 use cluster::kube::{ApiError, ObjectPath};
 use cluster::release::refuses_gate;
+use host::{HostError, Observe};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -41,6 +42,11 @@ impl OwnSetting {
 
     fn is_in(&self, document: &Value) -> bool {
         self.value_in(document) == self.value.as_ref()
+    }
+
+    /// What the node lacks may have come with a release, and the resolver is chosen for the host in each run.
+    fn is_chosen(&self) -> bool {
+        self.value.as_ref().is_some_and(|value| value != SYSTEMD_RESOLVED)
     }
 
     fn apply_to(&self, document: &mut Value) {
@@ -93,6 +99,18 @@ fn names(settings: &[OwnSetting]) -> String {
 
 fn parse(text: &str) -> Value {
     yaml::parse(text).map(|document| document.root.to_json()).unwrap_or_default()
+}
+
+/// The names of the settings that the kubelet's configuration at `path` has beyond that of its cluster.
+pub fn own_kubelet_fields(
+    host: &dyn Observe,
+    path: &Path,
+    of_cluster: &Value,
+) -> Result<Vec<String>, HostError> {
+    let found = parse(&host.read_lossy(path)?.unwrap_or_default());
+    let own = differences(&[], of_cluster, &found).into_iter().filter(OwnSetting::is_chosen);
+    // Each node finds its container runtime by itself.
+    Ok(own.map(|it| it.path.join(".")).filter(|name| name != "containerRuntimeEndpoint").collect())
 }
 
 impl Upgrade<'_> {
@@ -186,8 +204,7 @@ impl Upgrade<'_> {
             self.client.find(&nodes.named(&self.config.node_registration.name)).await?.unwrap_or_default();
         let announced = changed_kubelet_fields(&node);
         let mut own = differences(&[], &base, found);
-        // What the node lacks may have come with a release, and the resolver is chosen for the host in each run.
-        own.retain(|it| it.value.as_ref().is_some_and(|value| value != SYSTEMD_RESOLVED));
+        own.retain(OwnSetting::is_chosen);
         own.retain(|it| it.path.first().is_some_and(|field| !announced.contains(&field.as_str())));
         Ok((base, own))
     }

@@ -54,8 +54,9 @@ pub use gates::etcd::check_etcd_versions;
 pub use interrupted::{
     SettleError, Settled, failed_command, latest, relieve, roll_back, settle, unfinished_command,
 };
+pub use kubelet_settings::own_kubelet_fields;
 pub use plan::{ConfigState, Target, UpgradePlan, plan};
 pub use possible::{ComponentStep, PossibleUpgrade};
-pub use preview::{Preview, PreviewRequest, preview};
+pub use preview::{Preview, PreviewRequest, manual_edits, preview};
 pub use request::{CommonRequest, Switches, UpgradeRequest};
 pub use run::{UpgradeReport, upgrade};
