@@ -215,7 +215,7 @@ mod tests {
         assert_eq!(ssh(node2), r#"{"address":"node_2","options":{"ProxyCommand":"ssh -W %h:%p gate"}}"#);
         assert_eq!((node2.name.as_str(), node3.name.as_str(), node3.role), ("node-2", "node3", Role::Worker));
         assert_eq!(file.network_name(), Some("flannel"));
-        assert!(!draft.to_yaml("k.bundle").contains("hunter2"));
+        assert!(!draft.to_yaml().contains("hunter2"));
     }
 
     #[test]

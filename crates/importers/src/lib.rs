@@ -47,7 +47,7 @@ mod tests {
             let found = format!("{}: {}", note.place.as_deref().unwrap_or_default(), note.message);
             assert!(found.starts_with(expected), "{found}");
         }
-        let file = ClusterFile::parse(Path::new("c.yaml"), &draft.to_yaml("k.bundle")).unwrap();
+        let file = ClusterFile::parse(Path::new("c.yaml"), &draft.to_yaml()).unwrap();
         assert_eq!(file.hosts.len(), draft.hosts.len());
         assert_eq!(file.kubeadm, draft.kubeadm);
         for (found, host) in file.hosts.iter().zip(&draft.hosts) {

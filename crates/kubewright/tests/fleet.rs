@@ -466,8 +466,53 @@ fn git_takes_a_new_file_without_the_secrets_beside_it() {
         let mut git = Command::new("sh");
         git.args(["-c", "git init -q && git add -A && git ls-files"]).current_dir(stage.path(directory));
         let taken = git.env("HOME", stage.path(directory)).output().unwrap().stdout;
-        assert_eq!(String::from_utf8(taken).unwrap(), ".gitignore\ncluster.yaml\nnginx.conf\n", "{words}");
+        assert_eq!(
+            String::from_utf8(taken).unwrap(),
+            ".gitignore\ncluster.schema.json\ncluster.yaml\nnginx.conf\n",
+            "{words}"
+        );
+        let file = stage.file(&format!("{directory}/cluster.yaml"));
+        assert!(file.starts_with("# yaml-language-server: $schema=cluster.schema.json\n"), "{file}");
+        assert!(!file.contains("\nbundle:"), "{file}");
     }
+}
+
+#[test]
+fn a_new_file_names_the_bundle_beside_it_and_replaces_no_schema() {
+    let stage = Stage::new();
+    let name = format!("kubernetes-{}-{}.bundle", upstream::NEWEST, host::facts::architecture());
+    fs::create_dir(stage.path("b")).unwrap();
+    for file in [name.as_str(), "cluster.schema.json"] {
+        fs::write(stage.path("b").join(file), "mine").unwrap();
+    }
+    let said = stage.succeeds("a", "cluster init --control-plane 10.0.0.1 ../b/c.yaml");
+    assert!(said.ends_with("kubewright cluster apply ../b/c.yaml\n"), "{said}");
+    assert!(stage.file("b/c.yaml").contains(&format!("\nbundle: {name}\n")));
+    assert_eq!(stage.file("b/cluster.schema.json"), "mine");
+}
+
+#[test]
+fn only_the_run_that_creates_a_cluster_says_how_to_use_it() {
+    let stage = Stage::new();
+    ["cp1", "w1"].iter().for_each(|host| stage.host(host, &[]));
+    for (hosts, is_new) in [("", true), ("- {name: w1}\n", false)] {
+        stage.describe(&format!("- {{name: cp1, role: control-plane}}\n{hosts}"));
+        let said = stage.succeeds("a", "cluster apply --yes c.yaml");
+        assert_eq!(said.contains("kubewright cluster kubeconfig c.yaml >admin.conf"), is_new, "{said}");
+    }
+}
+
+#[test]
+fn a_role_label_is_set_by_the_administrator_and_not_by_the_kubelet() {
+    let stage = Stage::new();
+    stage.host("cp1", &[]);
+    stage.describe(
+        "- {name: cp1, role: control-plane, labels: {node-role.kubernetes.io/worker: '', disk: ssd}}\n",
+    );
+    stage.succeeds("a", "cluster apply --yes c.yaml");
+    let configuration = stage.file("hosts/cp1/configuration");
+    assert!(configuration.contains("disk=ssd") && !configuration.contains("/worker"), "{configuration}");
+    place(&stage.told(), r#""labels":{"node-role.kubernetes.io/worker":""}"#);
 }
 
 #[test]
@@ -479,9 +524,8 @@ fn a_plan_accepts_what_an_import_has_written() {
     fs::write(stage.path("a/k0sctl.yaml"), file).unwrap();
     let said = stage.succeeds("a", "cluster init --from-k0sctl k0sctl.yaml c.yaml");
     assert!(said.contains("only the hosts are imported"), "{said}");
-    // The host is prepared, so it does not need the bundle that the file names.
     let said = stage.succeeds("a", "cluster plan c.yaml");
-    assert!(said.contains("create the cluster") && said.contains("bundle is not compared"), "{said}");
+    assert!(said.contains("create the cluster") && !said.contains("bundle"), "{said}");
     // A value that no import writes is rejected with help.
     stage.describe("- {name: cp1, role: control-plane, ssh: {address: 10.0.0.1}}\nnetwork: cilium@v1.2.0\n");
     stage.refuses("a", "cluster plan c.yaml", "install other versions as a chart");

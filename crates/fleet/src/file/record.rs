@@ -2,12 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
-use host::Code;
+use host::{Code, HostError};
 use kubeadm::{Context, config_file};
 
 use crate::FleetError;
 use crate::file::gitignore::ignore_secrets;
-use crate::file::{Hosts, document};
+use crate::file::{Hosts, document, schema};
+
+/// Writes what belongs beside a new cluster file: the patterns in `.gitignore`, and the schema for editors.
+pub fn prepare_directory(context: Context<'_>, cluster_file: &Path) -> Result<(), HostError> {
+    ignore_secrets(context.host, cluster_file)?;
+    schema::save_beside(context.host, cluster_file, context.release)
+}
 
 /// A cluster file that a command may edit.
 #[derive(Debug)]
@@ -49,7 +55,7 @@ impl FileRecord {
                 });
             }
             if self.text.is_empty() {
-                ignore_secrets(context.host, &self.path).map_err(FleetError::Host)?;
+                prepare_directory(context, &self.path).map_err(FleetError::Host)?;
             }
             // A bare file name has no parent directory, which is needed for the temporary file.
             let place = Path::new(".").join(&self.path);

@@ -1,11 +1,18 @@
 //! Generates the JSON Schema of the cluster file, for editors.
 
+use std::path::Path;
+
 use cluster::api::json_schemas;
 use cluster::release::Release;
+use host::files::FileSpec;
+use host::{Host, HostError};
 use serde_json::{Map, Value, json};
 
 use super::described::Described;
 use super::{API_VERSION, ClusterFile, DOCUMENTS, KIND, groups};
+
+/// The file beside a new cluster file, to which its first line points editors.
+pub(super) const SCHEMA_FILE: &str = "cluster.schema.json";
 
 /// The patterns that string fields must match, by JSON pointer into the schema.
 const PATTERNS: [(&str, &str); 3] = [
@@ -57,6 +64,15 @@ pub fn schema(release: &Release) -> Value {
         "allOf": choices,
     });
     schema
+}
+
+/// Writes the schema beside a new cluster file, unless a file of that name exists.
+pub(super) fn save_beside(host: &dyn Host, cluster_file: &Path, release: &Release) -> Result<(), HostError> {
+    let path = Path::new(".").join(cluster_file).with_file_name(SCHEMA_FILE);
+    if host.info(&path)?.is_none() {
+        host.write_file(&FileSpec::new(&path, 0o644, format!("{:#}\n", schema(release)).as_bytes()))?;
+    }
+    Ok(())
 }
 
 fn without(object: &mut Value, names: &[&str]) {

@@ -183,7 +183,7 @@ mod tests {
         assert_eq!(node2.ssh.options["StrictHostKeyChecking"], "yes");
         assert_eq!((old.name.as_str(), old.state), ("old", State::Absent));
         assert_eq!(file.network_name(), Some("flannel"));
-        assert!(!draft.to_yaml("k.bundle").contains("hunter2"));
+        assert!(!draft.to_yaml().contains("hunter2"));
     }
 
     #[test]

@@ -11,7 +11,7 @@ kubernetesVersion: v1.37.0
 # For hosts without Internet access: `kubewright bundle create` makes it. Without it, nodes that have packages are upgraded by them, and
 # everything else is downloaded.
 # For hosts with different architectures, name one for each: [kubernetes-v1.37.0-amd64.bundle, kubernetes-v1.37.0-arm64.bundle]
-bundle: kubernetes-v1.37.0-amd64.bundle
+# bundle: kubernetes-v1.37.0-amd64.bundle
 
 # With a bundle, for a cluster that is several minor versions behind: the bundles of the versions between.
 upgradeThrough: []

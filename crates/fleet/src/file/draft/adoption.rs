@@ -8,15 +8,17 @@ use cluster::api::ip::Subnet;
 use cluster::api::print;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::node::{CONTROL_PLANE_LABEL, CONTROL_PLANE_LABELS};
-use cluster::artifacts::node_labels::{REGION, ZONE, is_allowed};
+use cluster::artifacts::node_labels::{REGION, ZONE};
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Connection, ObjectPath};
 use cluster::release::Release;
 use lifecycle::protocol::{Agent, Refusal, Request};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use upstream::containerd::ContainerdVersion;
 
 use super::{Draft, Login, host};
+use crate::file::labels::is_settable;
 use crate::file::{DOCUMENTS, Effect, HostSpec, Role, Taint};
 
 /// The ConfigMaps that hold kubeadm documents, each with the key of its document.
@@ -77,6 +79,10 @@ impl Objects {
         let version = version["gitVersion"].as_str().unwrap_or_default().to_owned();
         Ok(Self { version, nodes, documents })
     }
+
+    pub(super) fn parsed_documents(&self) -> impl Iterator<Item = Value> {
+        self.documents.iter().filter_map(|text| Some(yaml::parse(text).ok()?.root.to_json()))
+    }
 }
 
 /// Has a control-plane node read the [`Objects`] of its cluster.
@@ -103,8 +109,9 @@ pub fn from_cluster(objects: &Objects, login: &Login) -> Draft {
     let is_of_version = |c: &char| c.is_ascii_alphanumeric() || ".+-".contains(*c);
     (draft.exists, draft.kubernetes_version) =
         (true, objects.version.chars().filter(is_of_version).collect());
-    let documents = objects.documents.iter().filter_map(|text| yaml::parse(text).ok());
-    let documents: Vec<Value> = documents.map(|document| document.root.to_json()).collect();
+    draft.containerd =
+        objects.nodes.iter().filter_map(containerd).max().map(ContainerdVersion::usual_successor);
+    let documents: Vec<Value> = objects.parsed_documents().collect();
     let services =
         documents.iter().find_map(|it| it["networking"]["serviceSubnet"].as_str()?.split(',').next());
     let usual_dns = services.and_then(|range| Some(Subnet::parse(range)?.nth(DNS_INDEX)?.to_string()));
@@ -118,14 +125,17 @@ pub fn from_cluster(objects: &Objects, login: &Login) -> Draft {
     }
     // List the control-plane nodes first.
     draft.hosts.sort_by_key(|host| host.role != Role::ControlPlane);
-    note_omissions(&mut draft);
+    note_own_certificate(&mut draft);
     draft
 }
 
-/// Says what the stored configuration cannot tell of all nodes.
-fn note_omissions(draft: &mut Draft) {
-    let of_nodes = "edits of manifests, patches, kubelet arguments and other static Pods are not in the file";
-    draft.note(None, format!("{of_nodes}, so new hosts do not get them"));
+fn containerd(node: &Value) -> Option<ContainerdVersion> {
+    let runtime = node["status"]["nodeInfo"]["containerRuntimeVersion"].as_str()?;
+    ContainerdVersion::parse(runtime.strip_prefix("containerd://")?)
+}
+
+/// Warns if the stored configuration names a certificate for external etcd that only one node seems to have.
+fn note_own_certificate(draft: &mut Draft) {
     let certificate = draft.kubeadm.iter().find_map(|it| it["etcd"]["external"]["certFile"].as_str());
     if let Some(path) = certificate.filter(|path| draft.hosts.iter().any(|host| path.contains(&host.name))) {
         let message = format!("{path} is named after one node, but every control-plane host needs this file");
@@ -162,16 +172,15 @@ fn add_node(node: &Value, login: &Login, draft: &mut Draft) {
     let is_own = |label: &str| OWN_LABELS.contains(&label) || CONTROL_PLANE_LABELS.contains(&label);
     let others: BTreeMap<String, String> =
         labels.iter().filter(|(label, _)| !is_own(label)).map(|(a, b)| (a.clone(), b.clone())).collect();
-    for label in others.keys().filter(|label| !is_allowed(label)) {
-        let message =
-            format!("the label {label} of {name} is not in the file: nodes cannot give it to themselves");
+    for label in others.keys().filter(|label| !is_settable(label)) {
+        let message = format!("the label {label} of {name} is not in the file: Kubernetes reserves it");
         draft.note(None, message);
     }
     draft.hosts.push(HostSpec {
         ssh: login.at(address.unwrap_or(name)),
         zone: labels.get(ZONE).cloned(),
         region: labels.get(REGION).cloned(),
-        labels: others.into_iter().filter(|(label, _)| is_allowed(label)).collect(),
+        labels: others.into_iter().filter(|(label, _)| is_settable(label)).collect(),
         taints: taints(node, role),
         ..host(name, role)
     });

@@ -5,18 +5,21 @@
 mod addresses;
 mod adoption;
 mod features;
+mod node_settings;
 mod render;
 
 use cluster::api::dns_name::is_valid_subdomain;
 use cluster::release::Release;
 use host::diagnostic::Fault;
 use serde_json::Value;
+use upstream::containerd::{ContainerdVersion, LONG_TERM};
 
 use crate::file::{HostSpec, Role, State};
 
 pub use addresses::{Login, from_addresses, short_name};
 pub use adoption::{Objects, ReadClusterObjects, from_cluster};
 pub use features::of_features;
+pub use node_settings::ListNodeSettings;
 pub use render::item;
 
 /// The description of a cluster, before it is written as a file.
@@ -28,6 +31,10 @@ pub struct Draft {
     pub exists: bool,
     /// The Kubernetes version, such as `v1.37.0`.
     pub kubernetes_version: String,
+    /// The bundle to install from; without one, Kubernetes is downloaded.
+    pub bundle: Option<String>,
+    /// The version that a comment suggests for containerd; `None` if no node runs containerd.
+    pub containerd: Option<ContainerdVersion>,
     /// The control-plane endpoint, or `None` if the source has none.
     pub endpoint: Option<String>,
     /// The Pod network to install.
@@ -46,6 +53,8 @@ impl Draft {
             origin,
             exists: false,
             kubernetes_version: Release::newest().tag(),
+            bundle: None,
+            containerd: Some(LONG_TERM),
             endpoint: None,
             network: None,
             kubeadm: Vec::new(),

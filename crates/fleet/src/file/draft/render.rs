@@ -2,17 +2,18 @@
 
 use kubeadm::network::Source;
 use serde_json::{Map, Value, json};
-use upstream::containerd::LONG_TERM;
 
 use super::Draft;
+use crate::file::schema::SCHEMA_FILE;
 use crate::file::{API_VERSION, Endpoint, HostSpec, KIND, PROXY, Role, Ssh, State};
 
 impl Draft {
-    /// Returns the text of the file. `bundle` is the default file name of a bundle of this version.
-    pub fn to_yaml(&self, bundle: &str) -> String {
+    /// Returns the text of the file.
+    pub fn to_yaml(&self) -> String {
         let origin = self.origin.replace(char::is_control, " ");
-        let mut file = format!("# A Kubernetes cluster, described from {origin}.\n");
-        file.push_str("# Every field: kubewright cluster example; for editors: kubewright cluster schema\n");
+        let mut file = format!("# yaml-language-server: $schema={SCHEMA_FILE}\n");
+        file.push_str(&format!("# A Kubernetes cluster, described from {origin}.\n"));
+        file.push_str("# To see every field: kubewright cluster example\n");
         file.push_str(&format!("apiVersion: {API_VERSION}\nkind: {KIND}\n"));
         let version = &self.kubernetes_version;
         let mut section = |comment: &str, line: String| {
@@ -27,31 +28,26 @@ impl Draft {
         );
         let known = self.network.as_deref().filter(|name| matches!(Source::parse(name), Source::Known(..)));
         let network = known.map(|name| format!(" --network {name}")).unwrap_or_default();
-        let create = format!("kubewright bundle create --kubernetes-version {version}{network}");
+        if let Some(containerd) = self.containerd {
+            section(
+                "To upgrade containerd on all nodes, name its version.",
+                format!("# containerdVersion: {containerd}"),
+            );
+        }
         section(
-            "To upgrade containerd on all nodes, name its version.",
-            format!("# containerdVersion: {LONG_TERM}"),
-        );
-        section(
-            "To install new hosts from packages of apt or dnf, in place of a bundle.",
+            "To install new hosts from packages of apt or dnf, in place of downloads.",
             "# packages: {}".into(),
         );
-        if self.exists {
-            section(
-                &format!(
-                    "Without Internet access, hosts are added and upgraded from a bundle. To make it: {create}"
-                ),
-                format!("# bundle: {bundle}"),
-            )
-        } else {
-            section(
-                &format!(
-                    "The file from which Kubernetes is installed. To make it: {create}\n\
-                     Without this line, Kubernetes is downloaded for the hosts that lack it."
-                ),
-                format!("bundle: {bundle}"),
-            )
-        }
+        let example = format!("kubernetes-{version}.bundle");
+        section(
+            &format!(
+                "Without Internet access, hosts are installed and upgraded from a bundle. To make one:\n\
+                 kubewright bundle create --kubernetes-version {version}{network} --output {example}"
+            ),
+            self.bundle
+                .as_ref()
+                .map_or_else(|| format!("# bundle: {example}"), |it| format!("bundle: {}", scalar(it))),
+        );
         match self.endpoint.as_deref().map(Endpoint::from) {
             Some(Endpoint::Elsewhere(endpoint)) => section(
                 "The address at which nodes reach the API servers.",

@@ -8,7 +8,7 @@ use crate::file::{ClusterFile, Endpoint, Ssh};
 /// Parses the file of a draft, and checks that it is valid and matches the draft.
 #[track_caller]
 fn read_back(draft: &Draft) -> ClusterFile {
-    let text = draft.to_yaml("k.bundle");
+    let text = draft.to_yaml();
     let file = ClusterFile::parse(Path::new("c.yaml"), &text).unwrap_or_else(|e| panic!("{e:?}\n{text}"));
     let names = |hosts: &[HostSpec]| hosts.iter().map(|host| host.name.clone()).collect::<Vec<_>>();
     assert_eq!(names(&file.hosts), names(&draft.hosts));
@@ -57,7 +57,7 @@ fn what_a_host_says_of_its_cluster_does_not_decide_what_runs_here() {
     let ssh = |address: &str| Ssh { address: Some(address.into()), ..login.at("") };
     assert_eq!((&file.hosts[0].ssh, &file.hosts[1].ssh), (&ssh("10.0.0.1"), &ssh("w1")));
     assert_eq!(file.hosts[1].labels["disk"], "ssd");
-    check_notes(&draft, &[": the cluster does not tell the IP address of w1", ": edits of manifests"]);
+    check_notes(&draft, &[": the cluster does not tell the IP address of w1"]);
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn no_answer_adds_lines_to_the_file() {
         Objects { version: "v1.37.0\nprovider: {program: x, cluster: y}".into(), ..Objects::default() };
     let mut draft = from_cluster(&objects, &Login::default());
     draft.origin = "a\nb: c".into();
-    let text = draft.to_yaml("k.bundle");
+    let text = draft.to_yaml();
     assert!(!text.lines().any(|line| line.starts_with("provider") || line.starts_with("b:")), "{text}");
 }
 
@@ -130,7 +130,7 @@ fn a_running_cluster_is_described_as_it_is() {
                 json!([{ "key": "node.kubernetes.io/not-ready", "effect": "NoSchedule" }]),
             ),
             node("cp1", json!({ control_plane: "" }), json!([{ "key": control_plane, "effect": "NoSchedule" }])),
-            node("free", json!({ control_plane: "", "node-role.kubernetes.io/x": "" }), json!(null)),
+            node("free", json!({ control_plane: "", "node-role.kubernetes.io/x": "", "k8s.io/y": "" }), json!(null)),
         ],
         documents: vec![
             "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\ncontrolPlaneEndpoint: api:6443\n\
@@ -154,8 +154,28 @@ fn a_running_cluster_is_described_as_it_is() {
         "apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration", "networking": { "podSubnet": "10.1.0.0/16" },
     });
     assert_eq!(file.kubeadm, [networking]);
-    check_notes(
-        &draft,
-        &[": the label node-role.kubernetes.io/x of free is not in the file", ": edits of manifests"],
-    );
+    assert_eq!(Vec::from_iter(free.labels.keys()), ["node-role.kubernetes.io/x"]);
+    check_notes(&draft, &[": the label k8s.io/y of free is not in the file"]);
+}
+
+#[test]
+fn a_new_file_names_only_a_given_bundle() {
+    let mut draft = from_addresses(&["10.0.0.1".into()], &[], &Login::default());
+    assert_eq!(read_back(&draft).bundle.0, []);
+    draft.bundle = Some("a: b".into());
+    assert_eq!(read_back(&draft).bundle.0[0].name, "a: b");
+}
+
+#[test]
+fn no_older_containerd_is_suggested_than_a_node_has() {
+    let suggested = |runtimes: &[&str]| {
+        let node =
+            |runtime: &&str| json!({ "status": { "nodeInfo": { "containerRuntimeVersion": runtime } } });
+        let objects = Objects { nodes: runtimes.iter().map(node).collect(), ..Objects::default() };
+        let text = from_cluster(&objects, &Login::default()).to_yaml();
+        text.lines().find_map(|line| Some(line.strip_prefix("# containerdVersion: ")?.to_owned()))
+    };
+    assert_eq!(suggested(&["containerd://1.7.28", "containerd://2.4.99"]).unwrap(), "2.4.99");
+    assert_eq!(suggested(&["containerd://1.7.28"]), Some(LONG_TERM.to_string()));
+    assert_eq!(suggested(&["cri-o://1.37.0"]), None);
 }

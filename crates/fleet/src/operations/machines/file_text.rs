@@ -97,7 +97,7 @@ pub(super) fn describe(
     provider: &MachineProvider,
     hosts: &[HostSpec],
     answer: &Answer,
-    (version, bundle): (String, String),
+    (version, bundle): (String, Option<String>),
 ) -> String {
     let mut draft = from_addresses(&[], &[], &Login::default());
     draft.origin = "new machines".into();
@@ -108,8 +108,8 @@ pub(super) fn describe(
     }
     draft.endpoint = settings.get("endpoint").and_then(Value::as_str).map(str::to_owned);
     draft.kubeadm = settings.get("kubeadm").and_then(Value::as_array).cloned().unwrap_or_default();
-    draft.kubernetes_version = version;
-    let mut text = draft.to_yaml(&bundle);
+    (draft.kubernetes_version, draft.bundle) = (version, bundle);
+    let mut text = draft.to_yaml();
     text.push_str(&format!(
         "\n# Who makes the machines, for: kubewright cluster up, scale, down\n{}",
         section(provider)

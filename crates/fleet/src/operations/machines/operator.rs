@@ -18,7 +18,7 @@ pub trait MachineOperator: Operator<Error: From<ForeignMachines> + From<Randomne
     fn require_local_provider(&self) -> Result<(), Self::Error>;
 
     /// Returns the Kubernetes version and the bundle for the file of a new cluster.
-    fn version_and_bundle(&self) -> (String, String);
+    fn version_and_bundle(&self) -> (String, Option<String>);
 
     /// Whether [`Self::confirm_machines`] will wait for an answer.
     fn prompts(&self) -> bool;

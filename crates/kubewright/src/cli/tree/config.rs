@@ -32,8 +32,8 @@ all kinds."#,
             )
             .example(
                 r#"  # Check kubeadm.yaml as it is written, in editors with the YAML language server
-  {program} config schema ClusterConfiguration > cluster.schema.json
-  sed -i '1i # yaml-language-server: $schema=cluster.schema.json' kubeadm.yaml"#,
+  {program} config schema ClusterConfiguration > kubeadm.schema.json
+  sed -i '1i # yaml-language-server: $schema=kubeadm.schema.json' kubeadm.yaml"#,
             )
             .takes(Positionals::AtMost(1))
             .offered(OURS),

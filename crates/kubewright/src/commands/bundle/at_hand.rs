@@ -1,4 +1,4 @@
-//! The version of a bundle that the user has already, so that a new cluster file asks for that one.
+//! The bundle that the user has already, so that a new cluster file asks for that one.
 
 use std::path::Path;
 
@@ -9,16 +9,19 @@ use kubeadm::actions::bundled;
 
 use super::file_name;
 
-/// The version in the named bundle. Without a name, that of the latest patch release of the default minor version whose
-/// bundle lies in the current directory. Without either, the default version.
-pub fn version_at_hand(host: &dyn Observe, named: &str) -> String {
-    let found = if named.is_empty() {
-        let names = host.list(Path::new(".")).ok().flatten().unwrap_or_default();
-        latest(names.iter().filter_map(|name| name.to_str()))
+/// The version and the bundle for a new cluster file: the `named` bundle, or else the latest patch release of the default minor
+/// version whose bundle lies beside that file. Without either, the default version and no bundle.
+pub fn release_at_hand(host: &dyn Observe, cluster_file: &Path, named: &str) -> (String, Option<String>) {
+    let (version, bundle) = if named.is_empty() {
+        let names = host.list(&Path::new(".").join(cluster_file).with_file_name(""));
+        let names = names.ok().flatten().unwrap_or_default();
+        let version = latest(names.iter().filter_map(|name| name.to_str()));
+        (version.clone(), version.as_deref().map(file_name))
     } else {
-        bundled::manifest(host, Path::new(named)).ok().map(|manifest| manifest.kubernetes_version)
+        let manifest = bundled::manifest(host, Path::new(named)).ok();
+        (manifest.map(|manifest| manifest.kubernetes_version), Some(named.to_owned()))
     };
-    found.unwrap_or_else(|| Release::newest().tag())
+    (version.unwrap_or_else(|| Release::newest().tag()), bundle)
 }
 
 fn latest<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {

@@ -28,7 +28,7 @@ use kubeadm::actions::bundled::{BundleRelease, ITSELF, Package, Pin, import_imag
 use serde_json::json;
 
 use additions::Additions;
-pub use at_hand::version_at_hand;
+pub use at_hand::release_at_hand;
 pub use containerd::fetch_runtime;
 pub use early_start::prepare_while_downloading;
 use published::{News, Published, Wanted};

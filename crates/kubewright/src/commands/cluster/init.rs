@@ -1,25 +1,32 @@
 //! `cluster init`: generates a cluster file from addresses, a running cluster, or the files of another tool.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use cluster::kube::{Client, Connection as Access};
+use fleet::FleetError;
 use fleet::connection::Connection;
-use fleet::file::draft::{Draft, Login, Objects, ReadClusterObjects};
-use fleet::file::gitignore::ignore_secrets;
+use fleet::file::draft::{Draft, ListNodeSettings, Login, Objects, ReadClusterObjects};
+use fleet::file::record::prepare_directory;
 use fleet::file::{HostSpec, document, draft};
 use host::diagnostic::Fault;
 use host::files::FileSpec;
-use host::{Code, ShellWord};
+use host::parallel::in_parallel;
+use host::{Code, Diagnostic};
 use lifecycle::settings::features::requests::FindFeatures;
 
+use super::arguments::file_argument;
 use super::{parse, path, sockets};
 use crate::cli::names::{self, Name};
-use crate::commands::bundle::{file_name, version_at_hand};
+use crate::commands::bundle::release_at_hand;
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
 use crate::env::variable;
 use crate::render;
 use crate::render::document::Document;
+
+/// A default SSH server, such as a jump host, never refuses this many logins at once.
+const PARALLEL_LOGINS: usize = 8;
 
 /// A generated file and its notes.
 struct Described {
@@ -54,7 +61,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         render::print(&rendered);
         return Ok(());
     }
-    ignore_secrets(host, path).map_err(|e| Failure::of(&e))?;
+    prepare_directory(command.context, path).map_err(|e| Failure::of(&e))?;
     // A bare file name has no parent directory, which is needed for the temporary file.
     let place = Path::new(".").join(path);
     // Only the owner may read the file, because etcd and control-plane settings can contain passwords.
@@ -65,9 +72,10 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     let gap = if notes.is_empty() { "" } else { "\n" };
     render::print(&format!(
-        "{gap}Wrote {}. The .gitignore beside it keeps keys and passwords out of Git.\nLook through the file, and then see what would be done:\n\n  kubewright cluster plan {}\n",
+        "{gap}Wrote {}, a schema for editors, and a .gitignore that keeps keys and passwords out of Git.\n\
+         Look through the file, and apply it. The command shows its plan, and asks first:\n\n  kubewright cluster apply{}\n",
         path.display(),
-        ShellWord::of(path)
+        file_argument(path)
     ));
     Ok(())
 }
@@ -118,7 +126,8 @@ fn describe(command: &Command<'_>) -> Result<Described, Failure> {
         (Some((value, source)), None, false) => return source(command, value, &login),
         (None, _, true) if !control_planes.is_empty() => {
             let mut draft = draft::from_addresses(&control_planes, &workers, &login);
-            draft.kubernetes_version = version_at_hand(command.context.host, "");
+            (draft.kubernetes_version, draft.bundle) =
+                release_at_hand(command.context.host, path(command), "");
             return Ok(finish(draft));
         }
         (None, _, true) => "name at least one control-plane node",
@@ -143,11 +152,14 @@ fn from_kubeconfig(command: &Command<'_>, path: &str, login: &Login) -> Result<D
         let client = client.map_err(|e| Failure::of(&e))?;
         Objects::read(&client).await.map_err(|e| Failure::of(&e))
     })??;
-    Ok(finish(draft::from_cluster(&objects, login)))
+    let mut draft = draft::from_cluster(&objects, login);
+    let unknown = "the file lacks manual edits of manifests, patches, kubelet flags and other static Pods";
+    draft.note(None, format!("{unknown}, so new hosts do not get them; --from-host names each one"));
+    Ok(finish(draft))
 }
 
 fn finish(draft: Draft) -> Described {
-    let file = draft.to_yaml(&file_name(&draft.kubernetes_version));
+    let file = draft.to_yaml();
     let notes = draft.notes.into_iter().map(|Fault { place, message, .. }| {
         // A note may quote what a cluster says, which must not control the terminal.
         Note { place, message: message.replace(char::is_control, " ") }
@@ -157,9 +169,9 @@ fn finish(draft: Draft) -> Described {
 
 /// Like `finish`, for a draft from another tool's file. Adds notes for everything that `cluster plan` would reject.
 fn finish_other(command: &Command<'_>, mut draft: Draft) -> Described {
-    draft.kubernetes_version = version_at_hand(command.context.host, "");
-    let mut described = finish(draft);
     let path = path(command);
+    (draft.kubernetes_version, draft.bundle) = release_at_hand(command.context.host, path, "");
+    let mut described = finish(draft);
     let checked = parse(command, path, &described.file)
         .and_then(|file| file.check_new_cluster(path).map_err(|e| Failure::of(&e)));
     let faults = checked.err().map(|failure| failure.diagnostic.faults).unwrap_or_default();
@@ -174,13 +186,41 @@ fn finish_other(command: &Command<'_>, mut draft: Draft) -> Described {
 /// Has a control-plane node read its cluster, so that the API server need not be reachable from this machine.
 fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Described, Failure> {
     let host = HostSpec { name: address.into(), ssh: login.at(address), ..HostSpec::default() };
-    let (connection, _) =
-        Connection::open(&host, &sockets(command)?, &super::programs()?).map_err(|e| Failure::of(&e))?;
+    let (sockets, programs) = (sockets(command)?, super::programs()?);
+    let (connection, facts) = Connection::open(&host, &sockets, &programs)?;
     let objects = connection.query(&ReadClusterObjects).map_err(|e| Failure::of(&e))?;
     // The other nodes use the same login.
-    let draft = draft::from_cluster(&objects, &Login { user: host.ssh.user.clone(), ..login.clone() });
+    let mut draft = draft::from_cluster(&objects, &Login { user: host.ssh.user.clone(), ..login.clone() });
+    let request = ListNodeSettings::new(&objects);
+    let settings = |host: &HostSpec| {
+        if facts.node.as_ref() == Some(&host.name) {
+            return connection.query(&request);
+        }
+        let (other, found) = Connection::open(host, &sockets, &programs)?;
+        if found.node.as_ref() == Some(&host.name) && found.shares_authority(&facts) {
+            other.query(&request)
+        } else {
+            Ok(vec!["its address leads to another machine, so its own settings were not checked".into()])
+        }
+    };
+    let settings = in_parallel(&draft.hosts, PARALLEL_LOGINS, settings);
+    note_node_settings(&mut draft, settings);
     let (fields, left) = draft::of_features(&connection.query(&FindFeatures).map_err(|e| Failure::of(&e))?);
     let left = left.into_iter().map(|message| Note { place: None, message });
     let Described { file, notes } = finish(draft);
     Ok(Described { file: file + &fields, notes: notes.into_iter().chain(left).collect() })
+}
+
+/// Adds a note for each finding of the hosts, which is printed once for all hosts that share it.
+fn note_node_settings(draft: &mut Draft, settings: Vec<Result<Vec<String>, FleetError>>) {
+    let unchecked = |e| vec![format!("its own settings were not checked: {}", Diagnostic::of(&e).one_line())];
+    let mut hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (host, messages) in draft.hosts.iter().zip(settings) {
+        for message in messages.unwrap_or_else(unchecked) {
+            hosts.entry(message).or_default().push(host.name.clone());
+        }
+    }
+    for (message, names) in hosts {
+        draft.note(Some(names.join(", ").replace(char::is_control, " ")), message);
+    }
 }

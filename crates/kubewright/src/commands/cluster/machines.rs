@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::operator::{Terminal, convergence};
 use super::{batches, confirm, drains, parse, path, refuse_empty, usage};
 use crate::cli::names;
-use crate::commands::bundle::{file_name, version_at_hand};
+use crate::commands::bundle::release_at_hand;
 use crate::commands::system::{IS_MAC, needs_linux};
 use crate::commands::{Command, Failure};
 
@@ -138,11 +138,9 @@ impl MachineOperator for Terminal<'_> {
         if IS_MAC { Err(needs_linux("--provider local")) } else { Ok(()) }
     }
 
-    fn version_and_bundle(&self) -> (String, String) {
+    fn version_and_bundle(&self) -> (String, Option<String>) {
         let named = self.command.invocation.flags.string(names::BUNDLE);
-        let version = version_at_hand(self.command.context.host, named);
-        let bundle = if named.is_empty() { file_name(&version) } else { named.to_owned() };
-        (version, bundle)
+        release_at_hand(self.command.context.host, self.path, named)
     }
 
     fn prompts(&self) -> bool {
