@@ -75,7 +75,7 @@ serve! {
         ObserveKubeProxyTrial, EndKubeProxyTrial, ConfigureKubeProxy, ObserveSettings, RestoreSettings,
     ],
     lifecycle::etcd::known_members => [ListEtcdMembers],
-    crate::file::draft => [ReadClusterObjects],
+    crate::file::draft => [ReadClusterObjects, ListNodeSettings],
 }
 
 /// The future is boxed, so that the agent's own future does not contain those of all requests.
