@@ -61,10 +61,13 @@ const INIT: Command = Command::run(
 )
 .takes(Positionals::AtMost(1))
 .long(
-    r#"Writes the file for 'cluster plan' and 'cluster apply', with comments. Default: cluster.yaml. An existing file is never replaced.
+    r#"Writes the file for 'cluster plan' and 'cluster apply', with comments, and a schema for editors beside it. Default: cluster.yaml. An
+existing file is never replaced.
 
-A running cluster is only read, and 'cluster plan' then finds nothing to do. Of other tools' files, only the hosts are
-read, and all other settings are the defaults. With -o json, nothing is written: the text of the file is in the field 'file'."#,
+A running cluster is only read, and 'cluster plan' then finds nothing to do. --from-host connects to all nodes, and names each of their
+settings that the file lacks. Of other tools' files, only the hosts are read, and all other settings are the defaults.
+
+With -o json, nothing is written: the text of the file is in the field 'file'."#,
 )
 .example(
     r#"  {program} cluster init --control-plane 10.0.0.11 --worker 10.0.0.21,10.0.0.22
@@ -212,7 +215,10 @@ const SCHEMA: Command = Command::run(
     &[],
 )
 .example(
-    r#"  {program} cluster schema >cluster.schema.json
+    r#"  # Update the schema that 'cluster init' has written
+  {program} cluster schema >cluster.schema.json
+
+  # Point editors to it, in a file that you have written yourself
   sed -i '1i # yaml-language-server: $schema=cluster.schema.json' cluster.yaml"#,
 );
 
