@@ -21,6 +21,8 @@ mod machines;
 mod pipeline;
 #[path = "fleet/processors.rs"]
 mod processors;
+#[path = "fleet/workstation.rs"]
+mod workstation;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -17,7 +17,10 @@ fn cluster() -> Stage {
 
 /// The hosts that have had a login since the last call.
 fn connected(stage: &Stage) -> Vec<&'static str> {
-    HOSTS.into_iter().filter(|host| fs::remove_file(stage.path(&format!("hosts/{host}/socket"))).is_ok()).collect()
+    HOSTS
+        .into_iter()
+        .filter(|host| fs::remove_file(stage.path(&format!("hosts/{host}/socket"))).is_ok())
+        .collect()
 }
 
 #[test]
@@ -67,7 +70,9 @@ fn one_control_plane_host_is_enough_and_the_next_stands_in_for_it() {
 #[test]
 fn a_download_replaces_nothing_and_leaves_no_damaged_file() {
     let stage = cluster();
-    for (place, reason) in [("c.yaml", "exists already"), ("", "needs a file"), ("-", "needs a file"), ("missing/", "missing")] {
+    for (place, reason) in
+        [("c.yaml", "exists already"), ("", "needs a file"), ("-", "needs a file"), ("missing/", "missing")]
+    {
         stage.refuses("a", &format!("cluster backup c.yaml --download={place}"), reason);
     }
     assert_eq!(connected(&stage), [""; 0]);

@@ -8,6 +8,7 @@ use kubeadm::Event;
 use lifecycle::backup::requests::TakenBackup;
 use serde_json::json;
 
+use super::arguments::file_argument;
 use super::hosts::on_one_control_plane;
 use super::{Command, Failure, file, usage, warn};
 use crate::cli::names;
@@ -46,10 +47,10 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         report["keyFile"] = key.display().to_string().into();
         text += &format!(
             "Downloaded it to {}, encrypted and verified.\nIt opens only with {}. Keep a copy of that key, apart from the backup and not in Git.\n\
-             To restore it: kubewright cluster restore {} --copy {}\n",
+             To restore it: kubewright cluster restore{} --copy {}\n",
             file.display(),
             key.display(),
-            ShellWord::of(&path),
+            file_argument(&path),
             ShellWord::of(&file)
         );
     } else if is_on_host {

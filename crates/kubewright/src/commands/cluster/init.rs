@@ -188,17 +188,24 @@ fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Desc
     let host = HostSpec { name: address.into(), ssh: login.at(address), ..HostSpec::default() };
     let (sockets, programs) = (sockets(command)?, super::programs()?);
     let (connection, facts) = Connection::open(&host, &sockets, &programs)?;
-    let objects = connection.query(&ReadClusterObjects).map_err(|e| Failure::of(&e))?;
+    let objects = connection.query(&ReadClusterObjects).map_err(|e| {
+        let mut failure = Failure::of(&e);
+        let help: Vec<String> =
+            faults(&connection).into_iter().chain(failure.diagnostic.help.take()).collect();
+        failure.diagnostic.help = (!help.is_empty()).then(|| help.join("\n"));
+        failure
+    })?;
     // The other nodes use the same login.
     let mut draft = draft::from_cluster(&objects, &Login { user: host.ssh.user.clone(), ..login.clone() });
     let request = ListNodeSettings::new(&objects);
+    let examine = |node: &Connection| Ok([faults(node), node.query(&request)?].concat());
     let settings = |host: &HostSpec| {
         if facts.node.as_ref() == Some(&host.name) {
-            return connection.query(&request);
+            return examine(&connection);
         }
         let (other, found) = Connection::open(host, &sockets, &programs)?;
         if found.node.as_ref() == Some(&host.name) && found.shares_authority(&facts) {
-            other.query(&request)
+            examine(&other)
         } else {
             Ok(vec!["its address leads to another machine, so its own settings were not checked".into()])
         }
@@ -209,6 +216,16 @@ fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Desc
     let left = left.into_iter().map(|message| Note { place: None, message });
     let Described { file, notes } = finish(draft);
     Ok(Described { file: file + &fields, notes: notes.into_iter().chain(left).collect() })
+}
+
+/// A sentence for each error that `doctor` finds on a host.
+fn faults(node: &Connection) -> Vec<String> {
+    let causes = match node.diagnose() {
+        Ok(diagnosis) => diagnosis.findings.causes,
+        Err(e) => return vec![format!("it was not examined for faults: {}", e.reason())],
+    };
+    let errors = causes.into_iter().map(|cause| cause.fault).filter(|fault| fault.is_error());
+    errors.map(|fault| format!("{} ({})", fault.message, fault.code.0)).collect()
 }
 
 /// Adds a note for each finding of the hosts, which is printed once for all hosts that share it.
