@@ -122,7 +122,7 @@ impl SshTransport {
                     let reason = format!("cannot connect: {}", session.end(silence));
                     let name = &self.name;
                     let help = format!(
-                        "make `ssh` work without a question first, with the settings that {name} has in the file"
+                        "make `ssh` work without a prompt first, with the settings that {name} has in the file"
                     );
                     return Err(FleetError::unfit(name, &reason, Some(help)));
                 }
@@ -196,7 +196,7 @@ impl SshTransport {
             Some(mismatch) => (mismatch, c_library::HELP),
             None => (
                 said.to_owned(),
-                "the user must be root, or may run any command with sudo, without a password and without a terminal",
+                "the user must be root, or have passwordless sudo (NOPASSWD: ALL, no requiretty)",
             ),
         };
         FleetError::unfit(&self.name, &reason, Some(help.into()))

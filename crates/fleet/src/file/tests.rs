@@ -38,7 +38,7 @@ fn check(from: &str, to: &str, expected: &[&str]) {
 #[test]
 fn faults_have_a_place() {
     check("", "", &[]);
-    check("v1.37.0", "v1.37", &["c.yaml:3:20: \"v1.37\" is no version"]);
+    check("v1.37.0", "v1.37", &["c.yaml:3:20: \"v1.37\" is not a version"]);
     check("v1.37.0", "1.37", &["c.yaml:3:20: kubernetesVersion: expected a string"]);
     check("role: control-plane", "role: master", &["c.yaml:6:9: "]);
     check("role:", "rolle:", &["c.yaml:6:3: "]);
@@ -71,7 +71,7 @@ fn sizes_of_addons_are_checked_where_they_stand() {
         "{name: a, cpu: 1}, {name: a, container: c, cpu: 2}",
         &["c.yaml:4:58: an earlier entry has cpu of a"],
     );
-    check("{name: a/b, cpu: 1}", &["c.yaml:4:17: \"a/b\" is no name"]);
+    check("{name: a/b, cpu: 1}", &["c.yaml:4:17: \"a/b\" is not a valid Kubernetes name"]);
     check("{name: a}", &["c.yaml:4:17: a has no size"]);
 }
 

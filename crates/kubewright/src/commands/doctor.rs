@@ -153,7 +153,7 @@ fn show_plan(FixPlan { fixes, files }: &FixPlan) {
     let list =
         |lines: Vec<String>| lines.iter().map(|line| format!("  - {}\n", indent(line))).collect::<String>();
     let mut text = match list(fixes.iter().flat_map(lines).collect()) {
-        plan if plan.is_empty() => "Nothing here can be fixed without your judgement.\n".to_owned(),
+        plan if plan.is_empty() => "Nothing here can be fixed automatically.\n".to_owned(),
         plan => format!("This can be fixed:\n{plan}"),
     };
     if !files.gaps.is_empty() || !files.remarks.is_empty() {
@@ -243,7 +243,7 @@ fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
 fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {
     let was_there = watch::end(command.context).map_err(|e| Failure::of(&e))?;
     let text =
-        if was_there { "Nobody looks for faults regularly any more.\n" } else { "There was no schedule.\n" };
+        if was_there { "`doctor` no longer runs on a schedule.\n" } else { "There was no schedule.\n" };
     command.report(text, json!({ "result": "done", "changed": was_there }));
     Ok(())
 }
@@ -259,7 +259,7 @@ fn run_notify(command: &Command<'_>) -> Result<(), Failure> {
     }
     let told = watch::notify(command.context, &found, program, report.as_bytes());
     if told.map_err(|e| Failure::of(&e))? {
-        render::print(&format!("{} was told.\n", program.display()));
+        render::print(&format!("{} was notified.\n", program.display()));
     }
     Ok(())
 }
@@ -268,7 +268,7 @@ fn text(found: &Findings, detail: Detail) -> String {
     let causes = alike::faults(&found.causes, detail, |cause| &cause.fault);
     let mut text: String = causes.into_iter().map(|(first, others)| cause(first, others, detail)).collect();
     for what in &found.unseen {
-        text.push_str(&format!("not seen: {}\n", indent(what)));
+        text.push_str(&format!("not checked: {}\n", indent(what)));
     }
     text.extend(found.verdict().map(|verdict| format!("{verdict}\n")));
     text

@@ -47,7 +47,7 @@ fn nothing_runs_if_a_host_is_a_node_of_another_cluster() {
         assert_eq!(reached(&stage), [""; 0]);
         stage.succeeds("a", &format!("{EXEC} --hosts cp1 -- true"));
         assert_eq!(reached(&stage), ["cp1"]);
-        stage.refuses("a", "cluster status c.yaml", "are not what they should be: w1");
+        stage.refuses("a", "cluster status c.yaml", "are not healthy or do not match the file: w1");
         stage.told();
     }
 }

@@ -4,7 +4,7 @@
 //! dependencies between parts then reduce them to the few faults that no other explains ([`chain`]).
 //!
 //! - Each failed observation is noted (`unseen.rs`), and "Nothing is broken" needs that list to be empty.
-//! - Rules know only some faults, so "Nothing is broken" also needs the check of function to pass (`function.rs`).
+//! - Rules know only some faults, so "Nothing is broken" also needs the smoke test to pass (`function.rs`).
 //! - Load is the last explanation, and only for faults that are marked as slowness.
 //! - Advice is a list of steps (`advice.rs`). One function checks that the node has a command's programs, and points `kubectl` to the
 //!   cluster. The campaign `diagnoses` runs the steps; `xtask/src/commands/diagnoses/advice.toml` lists the codes whose advice no
@@ -128,7 +128,7 @@ pub async fn diagnose(context: Context<'_>, request: &StatusRequest) -> Diagnosi
     diagnose_to_depth(context, request, Some(FunctionDepth::WithoutPod)).await
 }
 
-/// Without a depth, the check of function is left out.
+/// Without a depth, the smoke test is left out.
 async fn diagnose_to_depth(
     context: Context<'_>,
     request: &StatusRequest,

@@ -97,15 +97,19 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     if ill.is_empty() {
         return Ok(());
     }
-    let message =
-        format!("{} of {} hosts are not what they should be: {}", ill.len(), rows.len(), ill.join(", "));
+    let message = format!(
+        "{} of {} hosts are not healthy or do not match the file: {}",
+        ill.len(),
+        rows.len(),
+        ill.join(", ")
+    );
     Err(Failure::plain(Code("status.broken"), message, Some(advice(&arrival))))
 }
 
 /// `cluster plan` refuses while a present host is neither reached nor off.
 fn advice(arrival: &Arrival<'_>) -> String {
     let Some((host, error)) = arrival.errors.iter().find(|(host, _)| host.state == State::Present) else {
-        return "see what is to be done: kubewright cluster plan FILE".into();
+        return "see the pending changes: kubewright cluster plan FILE".into();
     };
     let help = error.help().map(|help| format!("\n{help}")).unwrap_or_default();
     format!("{}: {}{help}", host.name, table::cell(&error.reason()))
