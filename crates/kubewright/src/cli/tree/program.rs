@@ -22,7 +22,7 @@ pub const OWN_LONG: &str = r#"Sets up and maintains Kubernetes clusters.
   Prepare a machine              {program} node prepare
   Create a cluster on it         {program} init --network flannel
   Add a node                     {program} token create --print-join-command
-  Set up many hosts over SSH     {program} cluster init, then: {program} cluster apply cluster.yaml
+  Set up many hosts over SSH     {program} cluster init, then: {program} cluster apply
   See what needs attention       {program} status
   Find the cause of a fault      {program} doctor
   Upgrade                        {program} upgrade plan
