@@ -24,7 +24,7 @@ const PATTERNS: [&str; 11] = [
 ];
 
 /// Adds the missing patterns to the `.gitignore` beside a new cluster file.
-pub fn ignore_secrets(host: &dyn Host, cluster_file: &Path) -> Result<(), HostError> {
+pub(super) fn ignore_secrets(host: &dyn Host, cluster_file: &Path) -> Result<(), HostError> {
     // A bare file name has no parent directory, which is needed for the temporary file.
     let path = Path::new(".").join(cluster_file).with_file_name(".gitignore");
     match with_patterns(&host.read(&path)?.unwrap_or_default()) {

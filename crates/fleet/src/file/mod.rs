@@ -16,7 +16,7 @@ mod encryption;
 pub(crate) mod endpoint;
 mod faults;
 mod features;
-pub mod gitignore;
+mod gitignore;
 mod groups;
 mod host_spec;
 mod http_proxy;
