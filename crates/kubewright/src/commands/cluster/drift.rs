@@ -69,7 +69,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let done = match choice {
         Choice::Accept => {
             fleet.judge(&seen, |host| DriftDecision::Accept(known_to(&plan.edits, host))).map_err(failed)?;
-            "The listed changes are accepted. Postponed ones stay postponed.\n".to_owned()
+            "The listed changes are accepted.\n".to_owned()
         }
         Choice::Revert => {
             revert(&fleet, &seen, &taken_back(&plan.edits, &only)).map_err(failed)?;

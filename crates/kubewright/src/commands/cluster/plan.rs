@@ -225,6 +225,8 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
     let has_fault = plan.verdicts.values().any(|verdict| verdict.first_fault().is_some());
     let sentence = if has_fault {
         "No changes, but not all nodes have passed the smoke test".to_owned()
+    } else if !plan.edits.is_empty() {
+        format!("No changes. {}. But nodes have manual edits", all_is_well(plan))
     } else {
         format!("No changes. {}", all_is_well(plan))
     };
