@@ -23,7 +23,7 @@ impl Draft {
             file.push('\n');
         };
         section(
-            "All nodes get this Kubernetes version. To upgrade the cluster, change it, and run: kubewright cluster apply",
+            "All nodes get this Kubernetes version. To upgrade the cluster, change it, and apply this file.",
             format!("kubernetesVersion: {version}"),
         );
         let known = self.network.as_deref().filter(|name| matches!(Source::parse(name), Source::Known(..)));

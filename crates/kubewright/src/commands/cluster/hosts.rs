@@ -41,7 +41,7 @@ pub(super) fn on_one_control_plane<'f, T>(
         }
     }
     let none = || {
-        let help = "create the cluster: kubewright cluster apply";
+        let help = "create the cluster: kubewright cluster apply FILE";
         Failure::plain(Code("cluster.none"), "no host is a control-plane node yet", Some(help.into()))
     };
     Err(FleetError::join(failures.into_iter().map(|(_, error)| error).collect())

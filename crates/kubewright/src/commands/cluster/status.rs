@@ -90,7 +90,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         &rendered.unwrap_or_else(|| text(&file, &rows) + &upkeep::text(&statuses) + &verdicts::note(&found)),
     );
     if let Some(silence) = silence {
-        let help = "find the cause: kubewright cluster doctor";
+        let help = "find the cause: kubewright cluster doctor FILE";
         return Err(Failure::plain(Code("status.broken"), silence, Some(help.into())));
     }
     let ill: Vec<&str> = rows.iter().filter(|row| !row.is_well).map(|row| row.host.name.as_str()).collect();
