@@ -4,11 +4,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::api::schema::GoDuration;
+use host::Observe;
 use kubeadm::actions::node::drain::Losses;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::described::{Described, described};
+use crate::FleetError;
 
 /// The default of `node drain --timeout`.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
@@ -72,6 +74,20 @@ impl WaitCommand {
     pub(super) fn place_beside(&mut self, path: &Path) {
         let path = std::path::absolute(path).unwrap_or_else(|_| path.into());
         self.directory = path.parent().unwrap_or(&path).into();
+    }
+
+    /// Fails if the command's program cannot be run on this machine.
+    pub(crate) fn require_program(&self, here: &dyn Observe) -> Result<(), FleetError> {
+        let Some(program) = self.program() else { return Ok(()) };
+        if here.find_program(&program.to_string_lossy()).is_some() {
+            return Ok(());
+        }
+        Err(FleetError::Usage {
+        reason: format!("drain.waitFor names {}, which is not an executable program on this machine", program.display()),
+        help: "install the program, or correct the field; write each argument as an item of the list, and a script beside the cluster \
+               file as ./NAME"
+            .into(),
+    })
     }
 
     /// The path of the program, or its name if it is searched in `PATH`.

@@ -99,7 +99,7 @@ impl ClusterFile {
     }
 
     /// Resolves a manifest that lies beside the cluster file. Returns a fault for an unknown name, or for a version
-    /// that needs a chart. Any other path is taken as a path on the first host.
+    /// that needs a chart. An absolute path that this machine lacks is taken as one on the first host.
     pub(super) fn find_network(&mut self, path: &Path, root: &Node, host: &dyn Observe) -> Option<Fault> {
         let place = || root.get("network").map(|network| document::place(path, network.span));
         let name = match Source::parse(self.network_name()?) {
@@ -122,9 +122,7 @@ impl ClusterFile {
                 Some(Network { name, identity: format!("{LOCAL_MANIFEST}{digest}"), plugin, is_local: true });
             return None;
         }
-        let name = name
-            .to_str()
-            .filter(|name| !name.contains('/') && (!name.contains('.') || name.contains('@')))?;
+        let name = name.to_str().filter(|_| name.is_relative())?;
         let known = || CHOICES.iter().map(|choice| choice.name);
         Some(Fault {
             place: place(),

@@ -1,5 +1,8 @@
 //! Names what a plan could not compare, so that a plan without steps is not taken for proof that nothing differs.
 
+use cluster::api::version::KubernetesVersion;
+use cluster::release::Release;
+
 use super::changes::Consequences;
 use super::{FleetState, Note, Plan};
 use crate::file::ClusterFile;
@@ -23,7 +26,7 @@ impl Plan {
         self
     }
 
-    /// A plan without steps, whose notes name the missing secrets, and the bundles that are missing or unusable.
+    /// A plan without steps, whose notes name what cannot be checked: missing secrets, unusable bundles and an unknown version.
     pub(crate) fn without_hosts(file: &ClusterFile) -> Self {
         let (mut found, seen) = (Consequences::default(), FleetState::default());
         file.bundle.0.iter().for_each(|bundle| found.bundle_file(bundle, &file.kubernetes_version));
@@ -36,6 +39,19 @@ impl Plan {
                 "correct its name, or create it",
             );
             found.notes.push(if bundle.is_missing { note.advice() } else { note });
+        }
+        let version = file.kubernetes_version.parse::<KubernetesVersion>();
+        if version.is_ok_and(|version| Release::of_minor(version.minor).is_none()) {
+            let message = format!(
+                "{} is unknown to this release of Kubewright, so flags are not checked",
+                file.kubernetes_version
+            );
+            found.notes.push(Note::new(
+                None,
+                "kubernetesVersion",
+                message,
+                "correct the version, or update Kubewright",
+            ));
         }
         Self { notes: found.notes, ..Self::default() }.mind_bundles(file, &seen).mind_uncompared(file, &seen)
     }

@@ -57,6 +57,9 @@ fn offline_finds_mistakes_in_the_file_and_in_what_it_names() {
         "the argument max-pod",
     );
     check(&format!("{HOST}manifests: [{{name: a, from: lost.yaml}}]\n"), "lost.yaml");
+    check(&format!("{HOST}network: lost.yaml\n"), "is neither a file nor");
+    check(&format!("{HOST}- {{name: w1, ssh: {{address: cp1}}}}\n"), "cp1 and w1 have the same SSH address");
+    check(&format!("{HOST}drain: {{waitFor: [./lost]}}\n"), "drain.waitFor names");
     fs::write(stage.path("a/tokens.csv"), "a,b,c\n").unwrap();
     check(
         &format!("{HOST}files: [{{from: tokens.csv, flag: token-aut-file}}]\n"),

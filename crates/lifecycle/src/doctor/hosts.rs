@@ -84,7 +84,8 @@ fn alone(fault: Fault) -> Cause {
 fn no_node(host: &str) -> Cause {
     let fault =
         Fault::cause(Part::Kubelet, Code("doctor.node-missing"), format!("{host} is not a node")).on(host);
-    let plan = Step::inspection("see how it would become one", "kubewright cluster plan FILE").with_placeholders(&["FILE"]);
+    let plan = Step::inspection("see how it would become one", "kubewright cluster plan FILE")
+        .with_placeholders(&["FILE"]);
     alone(fault.advise(plan.on(StepPlace::Other("your workstation"))))
 }
 

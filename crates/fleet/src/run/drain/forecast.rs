@@ -1,6 +1,5 @@
 //! Asks the cluster what the drains of a plan would meet.
 
-use super::wait_for::require_program;
 use crate::FleetError;
 use crate::connection::hosts::Fleet;
 use crate::plan::Plan;
@@ -15,7 +14,7 @@ impl Fleet<'_> {
             return Ok(());
         }
         if !planned.drained.is_empty() {
-            require_program(here, &settings.wait_for)?;
+            settings.wait_for.require_program(here)?;
             plan.drains.wait_for.clone_from(&settings.wait_for.words);
         }
         let Some(member) = plan.member.as_ref().and_then(|name| self.connections.get(name)) else {

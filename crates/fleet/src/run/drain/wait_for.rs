@@ -6,7 +6,6 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use cluster::api::schema::GoDuration;
-use host::Observe;
 use lifecycle::addons::manifests::without_secrets;
 use lifecycle::node::requests::ObserveNodeService;
 use serde_json::json;
@@ -23,20 +22,6 @@ const ATTEMPT_INTERVAL: Duration = Duration::from_secs(3);
 /// The last attempt gets this long, so that it can print its reason.
 const SHORTEST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// Fails if the command's program cannot be run on this machine.
-pub(super) fn require_program(here: &dyn Observe, command: &WaitCommand) -> Result<(), FleetError> {
-    let Some(program) = command.program() else { return Ok(()) };
-    if here.find_program(&program.to_string_lossy()).is_some() {
-        return Ok(());
-    }
-    Err(FleetError::Usage {
-        reason: format!("drain.waitFor names {}, which is not an executable program on this machine", program.display()),
-        help: "install the program, or correct the field; write each argument as an item of the list, and a script beside the cluster \
-               file as ./NAME"
-            .into(),
-    })
-}
 
 /// Waits until the command succeeds, or the node is out of service anyway.
 pub(super) fn wait(
@@ -136,7 +121,7 @@ mod tests {
     fn a_missing_program_is_refused() {
         let is_found = |words: &[&str]| {
             let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
-            require_program(&FakeHost::ready(), &words.into()).is_ok()
+            WaitCommand::from(words).require_program(&FakeHost::ready()).is_ok()
         };
         assert!(is_found(&[]) && is_found(&["cp", "a"]) && !is_found(&["cp a"]) && !is_found(&[""]));
     }
