@@ -7,6 +7,8 @@ use std::path::Path;
 use cluster::artifacts::layout::KUBELET_FLAGS_ENV;
 use cluster::artifacts::static_pod::{Component, Edit};
 use host::{Diagnostic, HostError, Observe};
+use kubeadm::actions::node::containerd::{REGISTRIES, open_files};
+use kubeadm::actions::unit;
 use kubeadm::control_plane::kept_patches;
 use kubeadm::observed::facts::files_below;
 use kubeadm::observed::kubelet_service::KubeletService;
@@ -89,10 +91,29 @@ impl ListNodeSettings {
                 patches,
                 "copy them, and set patches",
             ),
+            note(
+                "registry settings of containerd",
+                own_files(host, Path::new(REGISTRIES))?,
+                "describe them for registries",
+            ),
+            note(
+                "drop-ins of containerd",
+                own_files(host, &Path::new(unit::DIRECTORY).join("containerd.service.d"))?,
+                "set httpProxy for a proxy, and copy other settings to each new host",
+            ),
             note("static Pods", pods, "copy them to each new host that needs them"),
         ];
         Ok(notes.into_iter().flatten().collect())
     }
+}
+
+/// The paths of the files below a directory, except those that Kubewright would write on a new host too.
+fn own_files(host: &dyn Observe, directory: &Path) -> Result<Vec<String>, HostError> {
+    let files = files_below(host, directory)?.into_iter().flatten();
+    let only_limit = format!("[Service]\n{}\n", open_files::SETTING);
+    let files =
+        files.filter(|it| !it.path.contains("kubewright") && !it.content.ends_with(only_limit.as_bytes()));
+    Ok(files.map(|file| directory.join(file.path).display().to_string()).collect())
 }
 
 fn of_manifest(component: Component, edits: &[Edit]) -> Option<String> {
@@ -142,6 +163,21 @@ mod tests {
         let config =
             "maxPods: 110\ncontainerRuntimeEndpoint: unix:///a\nresolvConf: /run/systemd/resolve/resolv.conf";
         assert_eq!(notes("--hostname-override=w1 --node-labels=a=b", config, "etcd"), [""; 0]);
+    }
+
+    #[test]
+    fn mirrors_and_a_proxy_of_containerd_are_named() {
+        let (mirror, drop_ins) =
+            ("/etc/containerd/certs.d/a/hosts.toml", "/etc/systemd/system/containerd.service.d");
+        let mut host = FakeHost::ready();
+        host.file(mirror, "");
+        for name in ["http-proxy.conf", "kubewright-http-proxy.conf"] {
+            host.file(&format!("{drop_ins}/{name}"), "");
+        }
+        host.file(&format!("{drop_ins}/limit.conf"), "[Service]\nLimitNOFILE=1048576\n");
+        let found = ListNodeSettings { kubelet: json!({}) }.of_files(&host).unwrap().join("\n");
+        assert!(found.contains(&format!(": {mirror}; ")), "{found}");
+        assert!(found.contains(&format!(": {drop_ins}/http-proxy.conf; ")), "{found}");
     }
 
     #[test]
