@@ -1,10 +1,10 @@
-//! `cluster backup --download`: brings a host's backup into a file of this machine, which `cluster restore` accepts.
+//! `cluster backup --download`: brings a backup into a file of this machine, which `cluster restore` accepts.
 
 use std::path::{Path, PathBuf};
 
 use host::{Code, Diagnostic, Explain, Host};
 use kubeadm::Context;
-use lifecycle::backup::{Inventory, first_that_opens, key_in};
+use lifecycle::backup::{Catalog, Destination, Inventory, Settings, fetch, first_that_opens, key_in};
 
 use crate::FleetError;
 use crate::connection::hosts::Fleet;
@@ -51,20 +51,50 @@ impl<'a> BackupDownload<'a> {
         self.place.is_dir() || self.place.as_os_str().as_encoded_bytes().ends_with(b"/")
     }
 
-    /// Downloads a host's local backup. The file gets its name only when all of it has been verified with a key on this machine.
-    pub async fn run(&self, fleet: &Fleet<'_>, name: &str) -> Result<DownloadedBackup, FleetError> {
-        let (host, on_host) = (self.context.host, fleet.find_local_backup(Some(name))?);
-        let own_name = on_host.backup.file.file_name().filter(|_| self.is_directory());
+    /// Downloads a host's local backup.
+    pub async fn on_host(&self, fleet: &Fleet<'_>, name: &str) -> Result<DownloadedBackup, FleetError> {
+        let on_host = fleet.find_local_backup(Some(name))?;
+        let download = async |partial: &Path| {
+            on_host.download(self.context.host, partial)?;
+            self.key(fleet, &on_host, partial)
+        };
+        self.keep(name, download).await
+    }
+
+    /// Downloads a backup from the remote target, as a restore does. `context` has the route to that target.
+    pub async fn at_target(
+        &self,
+        context: Context<'_>,
+        remote: Settings,
+        name: &str,
+    ) -> Result<DownloadedBackup, FleetError> {
+        let destination = Destination::Named(remote.place);
+        let download = async |partial: &Path| {
+            let catalog = Catalog::observe_all(context, &destination, None).await?;
+            fetch(context, &catalog.target, catalog.choose(name.rsplit('/').next(), None).await?, partial)
+                .await
+        };
+        let with_key = async |partial: &Path| {
+            download(partial).await.map_err(|e| refusal("the backup could not be downloaded", &e))?;
+            Ok(remote.key)
+        };
+        self.keep(name, with_key).await
+    }
+
+    /// The file gets its name only when all of it has been verified with the key that `download` returns.
+    async fn keep(
+        &self,
+        name: &str,
+        download: impl AsyncFnOnce(&Path) -> Result<PathBuf, FleetError>,
+    ) -> Result<DownloadedBackup, FleetError> {
+        let (host, own_name) = (self.context.host, name.rsplit('/').next().filter(|_| self.is_directory()));
         let file = own_name.map_or_else(|| self.place.into(), |name| self.place.join(name));
         let partial = file.with_added_extension(format!("{}.partial", std::process::id()));
-        on_host.download(host, &partial)?;
         let finished = async {
-            let key = self.key(fleet, &on_host, &partial)?;
-            Inventory::read(self.context, &partial, &key).await.map_err(|e| FleetError::Refused {
-                code: e.code(),
-                reason: format!("the downloaded backup fails its check: {}", Diagnostic::of(&e).one_line()),
-                help: "no file was kept; fix the cause, and run the command again".into(),
-            })?;
+            let key = download(&partial).await?;
+            Inventory::read(self.context, &partial, &key)
+                .await
+                .map_err(|e| refusal("the downloaded backup fails its check", &e))?;
             // A rename that refuses to replace a file does not work on NFS.
             require_absent(host, &file)?;
             host.replace_file(&partial, &file).map_err(FleetError::Host)?;
@@ -96,6 +126,14 @@ impl<'a> BackupDownload<'a> {
             reason: format!("no key beside {} opens the backup, and none could be saved there", self.cluster_file.display()),
             help: "copy the key from /var/lib/kubewright/backup-keys on that host to a file *.key beside the cluster file".into(),
         })
+    }
+}
+
+fn refusal(what: &str, error: &impl Explain) -> FleetError {
+    FleetError::Refused {
+        code: error.code(),
+        reason: format!("{what}: {}", Diagnostic::of(error).one_line()),
+        help: "no file was kept; fix the cause, and run the command again".into(),
     }
 }
 
