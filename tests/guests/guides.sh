@@ -23,7 +23,7 @@ meet() { for node; do ssh "$(address "$node")" true; done; }
 # Each file in `store` becomes a variable, as in a CI's store.
 job() {
     rm -rf checkout; cp -al repository checkout; [ ! -e plan.json ] || cp plan.json checkout; (cd blocks; cat "$@") >job.sh
-    (for file in store/*; do export "${file#*/}=$(<"$file")"; done; cd checkout; env -u KUBECONFIG sh -e ../job.sh </dev/null)
+    (for file in store/*; do export "${file#*/}=$(<"$file")"$'\n'; done; cd checkout; env -u KUBECONFIG sh -e ../job.sh </dev/null)
 }
 # Test machines have no SOPS. This stand-in takes the same words, and only encodes the file.
 imitate_sops() {
