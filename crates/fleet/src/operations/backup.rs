@@ -71,8 +71,7 @@ impl<'a> BackupDownload<'a> {
         let destination = Destination::Named(remote.place);
         let download = async |partial: &Path| {
             let catalog = Catalog::observe_all(context, &destination, None).await?;
-            fetch(context, &catalog.target, catalog.choose(name.rsplit('/').next(), None).await?, partial)
-                .await
+            fetch(context, &catalog.target, catalog.choose(Some(name), None).await?, partial).await
         };
         let with_key = async |partial: &Path| {
             download(partial).await.map_err(|e| refusal("the backup could not be downloaded", &e))?;
