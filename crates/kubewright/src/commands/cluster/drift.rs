@@ -69,7 +69,13 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let done = match choice {
         Choice::Accept => {
             fleet.judge(&seen, |host| DriftDecision::Accept(known_to(&plan.edits, host))).map_err(failed)?;
-            "The listed changes are accepted.\n".to_owned()
+            match seen.without_baseline.as_slice() {
+                [] => "The listed changes are accepted.\n".to_owned(),
+                nodes => format!(
+                    "The listed changes are accepted. A baseline is now recorded on {}.\n",
+                    nodes.join(", ")
+                ),
+            }
         }
         Choice::Revert => {
             revert(&fleet, &seen, &taken_back(&plan.edits, &only)).map_err(failed)?;

@@ -109,7 +109,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
 /// `cluster plan` refuses while a present host is neither reached nor off.
 fn advice(arrival: &Arrival<'_>) -> String {
     let Some((host, error)) = arrival.errors.iter().find(|(host, _)| host.state == State::Present) else {
-        return "see the pending changes: kubewright cluster plan FILE".into();
+        return "find the cause: kubewright cluster doctor FILE\nsee the pending changes: kubewright cluster plan FILE".into();
     };
     let help = error.help().map(|help| format!("\n{help}")).unwrap_or_default();
     format!("{}: {}{help}", host.name, table::cell(&error.reason()))
