@@ -97,7 +97,8 @@ impl<'a> Run<'a> {
         for (node, BeforeChange { verdict: worked, workloads }) in &suspects {
             lock(&self.gate).workloads.insert(node.clone(), workloads.clone());
             let now = verdicts.remove(node).unwrap_or_default();
-            if now.has_started_pod() && now.findings(worked).errors.is_empty() {
+            let works = now.has_started_pod() && now.findings(worked).errors.is_empty();
+            if works && self.shortages(node)?.is_empty() {
                 lock(&self.gate).first_suspects.remove(node);
             }
             verdicts.insert(node.clone(), worked.clone().or(&now));

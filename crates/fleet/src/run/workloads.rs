@@ -32,6 +32,13 @@ impl Run<'_> {
         Ok(())
     }
 
+    /// A sentence for each resource of which a node no longer has enough for its former Pods.
+    pub(super) fn shortages(&self, node: &str) -> Result<Vec<String>, FleetError> {
+        let former = lock(&self.gate).workloads.get(node).and_then(|it| it.room.clone());
+        let Some((former, member)) = former.zip(self.member()) else { return Ok(Vec::new()) };
+        Ok(member.query(&ObserveRoom { node: node.into() })?.shortages(&former))
+    }
+
     /// A sentence for each thing that the workloads of a node have lost.
     pub(super) fn harm_to_workloads(
         &self,
@@ -39,10 +46,7 @@ impl Run<'_> {
         node: &str,
     ) -> Result<Vec<String>, FleetError> {
         let former = lock(&self.gate).workloads.get(node).cloned().unwrap_or_default();
-        let mut harm = match &former.room {
-            Some(room) => member.query(&ObserveRoom { node: node.into() })?.shortages(room),
-            None => Vec::new(),
-        };
+        let mut harm = self.shortages(node)?;
         // A step waits for its own add-ons, but that of an earlier run may have been killed meanwhile.
         if let Some(host) = self.hosts.get(node).filter(|_| self.is_suspect(node)) {
             let event = &|event: &_| (self.order.on_event)(node, HostEvent::Event(event));

@@ -95,7 +95,11 @@ fn hosts_of_a_file_join_in_batches() {
     }
     let said = stage.succeeds("a", &format!("cluster apply --yes c.yaml {IN_PAIRS}"));
     let (first, second) = said.split_once("w3   the next batch starts in 0s").unwrap();
-    assert_eq!([first, second].map(|part| part.matches("Services and DNS: passed").count()), [3, 1], "{said}");
+    assert_eq!(
+        [first, second].map(|part| part.matches("Services and DNS: passed").count()),
+        [3, 1],
+        "{said}"
+    );
     let told = stage.told();
     assert!(
         ["w1", "w2"].iter().all(|host| place(&told, &format!("{host}: join")) < place(&told, "w3: join"))

@@ -24,6 +24,8 @@ pub(super) const AUTHORITY: &str = "sha256:1111111111111111111111111111111111111
 pub(super) const CLUSTER_UID: &str = "11111111-1111-1111-1111-111111111111";
 /// With this value of `maxPods`, no smoke test passes.
 pub(super) const HARMFUL_MAX_PODS: u8 = 1;
+/// The number of Pods on each node.
+pub(super) const RUNNING_PODS: u8 = 5;
 /// The shared settings that the cluster knows, by kind and field.
 const SETTINGS: [(&str, &str); 2] =
     [("KubeletConfiguration", "maxPods"), ("ClusterConfiguration", "apiServer.certSANs")];
@@ -199,7 +201,11 @@ impl Cluster {
             }
             "function/choosePod" => json!({ "name": "check", "image": { "Ok": "pause" } }),
             "function/targets" => json!({ "podRanges": [], "policy": "None" }),
-            "function/room" => json!({ "allocatable": {}, "requested": {} }),
+            "function/room" => {
+                let node = &self.machines[argument["node"].as_str().unwrap()];
+                let pods = node.settings.first().and_then(Value::as_u64).unwrap_or(110);
+                json!({ "allocatable": { "pods": pods * 1000 }, "requested": { "pods": u64::from(RUNNING_PODS) * 1000 } })
+            }
             "function/allTargets" => json!({}),
             "function/listUnchecked" => json!(self.unchecked),
             "function/probe" => json!({ "Dns": "Works" }),

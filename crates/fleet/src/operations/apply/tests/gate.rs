@@ -1,6 +1,6 @@
 //! Changes that make a node worse.
 
-use super::cluster::{Cluster, HARMFUL_MAX_PODS};
+use super::cluster::{Cluster, HARMFUL_MAX_PODS, RUNNING_PODS};
 use super::user::{Mishap, Script, World};
 use super::{MORE_PODS, VERSION};
 
@@ -52,17 +52,35 @@ fn nothing_changes_if_a_node_cannot_be_checked() {
     assert_eq!(world, before);
 }
 
-#[test]
-fn the_former_file_repairs_a_node_that_a_killed_run_has_left_with_a_harmful_setting() {
-    let mut world = World::running(VERSION);
-    let good = world.clone();
-    world.file.push_str(&MORE_PODS.replace("200", &HARMFUL_MAX_PODS.to_string()));
+/// Ends a run right after w1 has got this value of `maxPods`.
+fn kill_run(world: &mut World, max_pods: u8) {
+    world.file.push_str(&MORE_PODS.replace("200", &max_pods.to_string()));
     let calls = world.clone().apply(&Script::default()).calls;
     let step = calls["w1"].iter().position(|call| call == "upgrade node").unwrap();
     world
         .apply(&Script { failing: Some(("w1".into(), step, Mishap::BrokenConnection)), ..Script::default() });
     assert_eq!(Vec::from_iter(world.cluster.unchecked.keys()), ["w1"]);
+}
+
+#[test]
+fn the_former_file_repairs_a_node_that_a_killed_run_has_left_with_a_harmful_setting() {
+    let mut world = World::running(VERSION);
+    let good = world.clone();
+    kill_run(&mut world, HARMFUL_MAX_PODS);
     world.file = good.file;
     assert_eq!(world.apply(&Script::default()).code(), None);
+    assert_eq!(world.cluster, good.cluster);
+}
+
+#[test]
+fn after_a_kill_a_node_whose_pods_no_longer_fit_stops_the_same_command_until_the_former_file_is_applied() {
+    let mut world = World::running(VERSION);
+    let good = world.clone();
+    kill_run(&mut world, RUNNING_PODS - 1);
+    let log = world.apply(&Script::default());
+    assert_eq!(log.code(), Some("cluster.not-working"), "{log:?}");
+    world.file = good.file;
+    let log = world.apply(&Script::default());
+    assert_eq!(log.code(), None, "{log:?}");
     assert_eq!(world.cluster, good.cluster);
 }
