@@ -1,16 +1,16 @@
-//! Checks the arguments that patches give the components, by the rules for `extraArgs`.
+//! Checks what patches give the components, without their nodes: arguments by the rules for `extraArgs`, and fields as a host does.
 
 use std::path::Path;
 
 use cluster::api::internal::Arg;
 use cluster::api::version::KubernetesVersion;
-use cluster::artifacts::patches::{PatchFile, Patches};
+use cluster::artifacts::patches::{ApplyReason, PatchFile, PatchTarget, Patches};
 use cluster::artifacts::static_pod::Component;
 use cluster::release::Release;
 use host::Observe;
 use host::diagnostic::Fault;
 use kubeadm::preflight::refused;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::documents::refuse;
 use super::{ClusterFile, Role};
@@ -38,16 +38,50 @@ impl ClusterFile {
         }
         refuse(path, &faults)
     }
+
+    /// Fails if a patch for the kubelet or a static Pod has a field that its target lacks.
+    pub(crate) fn check_patched_fields(&self, path: &Path) -> Result<(), FleetError> {
+        let Ok(version) = self.kubernetes_version.parse::<KubernetesVersion>() else { return Ok(()) };
+        let (release, mut faults) = (Release::nearest(version.minor), Vec::new());
+        let pods = Component::ALL.map(|component| (component.patch_target(), bare_pod(component)));
+        let targets =
+            Vec::from_iter(pods.into_iter().chain([(PatchTarget::KubeletConfiguration, json!({}))]));
+        for own in self.hosts.iter().filter_map(|spec| spec.patches.as_ref()) {
+            let files = own
+                .files
+                .iter()
+                .map(|(name, text)| PatchFile { path: name.clone(), content: text.as_str().into() });
+            let Ok(patches) = Patches::parse("", files.collect(), release).map(|it| it.judged_by(release))
+            else {
+                continue;
+            };
+            for error in targets.iter().filter_map(|(target, bare)| patches.apply(*target, bare).err()) {
+                // Other errors may come from what only the node's real document has.
+                let ApplyReason::Misfit(misfit) = *error.reason else { continue };
+                let fault = Fault {
+                    suggestion: misfit.fault.suggestion.clone(),
+                    ..Fault::at(own.directory.display(), misfit.to_string())
+                };
+                if !faults.contains(&fault) {
+                    faults.push(fault);
+                }
+            }
+        }
+        refuse(path, &faults)
+    }
+}
+
+fn bare_pod(component: Component) -> Value {
+    let name = component.name();
+    let container = json!({ "name": name, "image": name, "command": [name], "volumeMounts": [] });
+    json!({ "metadata": { "name": name }, "spec": { "containers": [container], "volumes": [] } })
 }
 
 /// The arguments that a patch file gives a Pod without any. Returns `None` if the patch applies only to a node's real manifest.
 fn added_arguments(component: Component, file_name: &str, text: &str) -> Option<Vec<Arg>> {
-    let name = component.name();
-    let container = json!({ "name": name, "command": [name], "volumeMounts": [] });
-    let bare = json!({ "metadata": { "name": name }, "spec": { "containers": [container], "volumes": [] } });
     let file = PatchFile { path: file_name.into(), content: text.into() };
     let patches = Patches::parse("", vec![file], Release::newest()).ok()?;
-    let mut pod = patches.apply(component.patch_target(), &bare).ok()?.document;
+    let mut pod = patches.apply(component.patch_target(), &bare_pod(component)).ok()?.document;
     component.normalize(&mut pod);
     let argument = |(name, value)| Arg { name, value, ..Arg::default() };
     Some(component.arguments_in(&pod).into_iter().map(argument).collect())

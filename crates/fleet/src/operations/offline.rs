@@ -26,6 +26,7 @@ impl ClusterFile {
         }
         self.check_completed_documents(path, host)?;
         self.check_patched_arguments(path, host)?;
+        self.check_patched_fields(path)?;
         let ManifestChanges { faults, refusals, doubts, curable, .. } = ManifestChanges::observe(self, None)?;
         let faults = [faults, refusals, doubts, curable].concat();
         if faults.is_empty() { Ok(Plan::without_hosts(self)) } else { Err(FleetError::Manifests { faults }) }

@@ -92,6 +92,27 @@ fn a_misspelt_argument_in_a_patch_is_refused_with_and_without_hosts() {
 }
 
 #[test]
+fn offline_finds_a_misspelt_field_in_a_patch() {
+    let stage = Stage::new();
+    stage.describe("- {name: cp1, role: control-plane, patches: patches}\n");
+    fs::create_dir(stage.path("a/patches")).unwrap();
+    for (target, wrong, right) in [
+        ("kubeletconfiguration", "maxPod: 3", "maxPods: 3"),
+        (
+            "etcd",
+            "spec: {containers: [{name: etcd, resource: {}}]}",
+            "spec: {containers: [{name: etcd, resources: {}}]}",
+        ),
+    ] {
+        let file = format!("{target}+strategic.yaml");
+        fs::write(stage.path("a/patches").join(&file), wrong).unwrap();
+        exits(&stage, OFFLINE, 3, &file);
+        fs::write(stage.path("a/patches").join(&file), right).unwrap();
+        stage.succeeds("a", OFFLINE);
+    }
+}
+
+#[test]
 fn the_exit_code_is_0_only_if_all_was_compared_and_nothing_differs() {
     let stage = Stage::new();
     stage.host("cp1", &[]);
