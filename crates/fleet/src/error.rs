@@ -259,7 +259,7 @@ pub enum FleetError {
 
 impl FleetError {
     /// Returns the error for one unreachable or unusable host.
-    pub(crate) fn unfit(host: &str, reason: &str, help: Option<String>) -> Self {
+    pub fn unfit(host: &str, reason: &str, help: Option<String>) -> Self {
         let fault = Fault { place: Some(host.into()), message: reason.into(), suggestion: None };
         Self::Unreachable { faults: vec![fault], help }
     }

@@ -14,4 +14,4 @@ mod verdicts;
 pub use note::Note;
 pub(crate) use own_nodes::{is_of_cluster, of_other_name, only_own_nodes};
 pub use own_nodes::{of_other_cluster, refuse_other_nodes};
-pub use state::{Edited, FleetState, member};
+pub use state::{Edited, FleetState, lacks_member, member};

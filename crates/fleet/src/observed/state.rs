@@ -65,6 +65,16 @@ pub struct Edited {
     pub edits: Vec<Edit>,
 }
 
+/// Whether hosts are nodes of the file's cluster, and none of them is a [`member`]: the control plane is unreachable or broken.
+pub fn lacks_member(file: &ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) -> bool {
+    let is_node = |(found, _): &(HostFacts, i64)| {
+        found.node.is_some()
+            && found.unfinished.is_none()
+            && file.ca_cert_hash.as_ref().is_none_or(|hash| found.has_authority(hash))
+    };
+    member(file, hosts).is_none() && hosts.values().any(is_node)
+}
+
 /// Returns a host that is already a control-plane node of the cluster, through which the cluster can be queried. A
 /// host's own claim counts only if the file agrees on its role and CA.
 pub fn member<'f>(file: &'f ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) -> Option<&'f HostSpec> {

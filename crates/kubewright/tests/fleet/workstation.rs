@@ -68,6 +68,20 @@ fn one_control_plane_host_is_enough_and_the_next_stands_in_for_it() {
 }
 
 #[test]
+fn a_cluster_without_an_api_server_is_neither_another_cluster_nor_none() {
+    let stage = cluster();
+    ["cp1", "cp2"]
+        .iter()
+        .for_each(|host| fs::remove_file(stage.path(&format!("hosts/{host}/control-plane"))).unwrap());
+    stage.refuses("a", "cluster backup c.yaml", "has no manifest of the API server");
+    let said = text(&stage.run("a", "cluster status c.yaml"));
+    assert!(
+        said.contains("no reachable host runs an API server") && !said.contains("another cluster"),
+        "{said}"
+    );
+}
+
+#[test]
 fn a_download_replaces_nothing_and_leaves_no_damaged_file() {
     let stage = cluster();
     for (place, reason) in

@@ -3,7 +3,7 @@
 use fleet::FleetError;
 use fleet::connection::hosts::{Arrival, Fleet};
 use fleet::file::{ClusterFile, HostSpec, Role};
-use fleet::observed::{member, refuse_other_nodes};
+use fleet::observed::{lacks_member, member, refuse_other_nodes};
 use host::Code;
 
 use super::{Command, Failure, connect_except, warn};
@@ -35,6 +35,13 @@ pub(super) fn on_one_control_plane<'f, T>(
                     |(host, error): (&String, FleetError)| format!("{host} was skipped: {}", error.reason());
                 warn(command, failures.into_iter().map(warning).collect());
                 return Ok((fleet, name.as_str(), result));
+            }
+            Ok(None) if lacks_member(file, &hosts) => {
+                let (reason, help) = (
+                    "it is a node, but has no manifest of the API server",
+                    "find the cause: kubewright cluster doctor FILE",
+                );
+                failures.push((name, FleetError::unfit(name, reason, Some(help.into()))));
             }
             Ok(None) => {}
             Err(error) => failures.push((name, error)),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use fleet::connection::hosts::Arrival;
 use fleet::file::{ClusterFile, HostSpec, Role, State};
-use fleet::observed::{FleetState, member};
+use fleet::observed::{FleetState, lacks_member, member};
 use fleet::plan::Remnant;
 use host::{Code, Explain};
 use lifecycle::function_check::{Function, FunctionReport};
@@ -21,6 +21,7 @@ use crate::render::{self, table};
 
 const FOREIGN: &str = "a node of another cluster";
 const UNREACHABLE: &str = "cannot be reached";
+const NO_API_SERVER: &str = "the cluster cannot be asked: no reachable host runs an API server";
 const UNCONFIRMED: &str = "a node; the cluster does not respond";
 
 /// The state of one host.
@@ -54,7 +55,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let mut arrival = connect(command, &file)?;
     // The hosts are shown even if the cluster does not respond.
     let (nodes, silence) = match arrival.fleet.nodes(&arrival.hosts) {
-        Ok(nodes) => (nodes, None),
+        Ok(nodes) => (nodes, lacks_member(&file, &arrival.hosts).then(|| NO_API_SERVER.to_owned())),
         Err(e) => (Vec::new(), Some(Failure::of(&e).reference_text)),
     };
     let mut seen = FleetState { hosts: arrival.hosts.clone(), nodes, ..FleetState::default() };
