@@ -50,7 +50,7 @@ impl Fleet<'_> {
         {
             seen.settings = member.query(&CompareSettings { wanted: self.file.kubeadm.to_vec() })?;
             seen.cluster = self.ask_fields(member)?;
-            if self.file.backup.is_some() && self.file.cluster_uid.is_some() {
+            if self.file.backup.is_some() {
                 seen.cluster_uid = self.cluster_uid(&member.name);
             }
             if !self.file.addons.is_empty() {

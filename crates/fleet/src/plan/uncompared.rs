@@ -5,17 +5,23 @@ use cluster::release::Release;
 
 use super::changes::Consequences;
 use super::{FleetState, Note, Plan};
-use crate::file::ClusterFile;
+use crate::file::{ClusterFile, UID};
 
 const HELP_FOR_SECRET: &str = "correct its name, or get it from where you keep secrets; a plan can be saved without it, and applied where it exists";
 
 impl Plan {
-    /// Notes the secret files that this machine lacks, and the nodes without a baseline.
+    /// Notes the secret files that this machine lacks, a missing `clusterUID`, and the nodes without a baseline.
     pub(super) fn mind_uncompared(mut self, file: &ClusterFile, seen: &FleetState) -> Self {
         for (field, path) in file.missing_secrets() {
             let message = format!("is not compared, because {} does not exist", path.display());
             self.uncompared.push(format!("{field} {message}"));
             self.notes.push(Note::new(None, &field, message, HELP_FOR_SECRET).advice());
+        }
+        // `apply` adds the line, but a CI job discards its checkout.
+        if let Some(uid) = seen.cluster_uid.as_ref().filter(|_| file.cluster_uid.is_none()) {
+            self.uncompared.push(format!(
+                "the file does not say which backups are this cluster's; add this line: {UID}: {uid}"
+            ));
         }
         if !seen.without_baseline.is_empty() {
             self.uncompared.push(format!(
