@@ -60,7 +60,7 @@ impl FileIdentity<'_> {
             .map_err(|e| Diagnostic::of(&e))?
         {
             (self.on_note)(&format!(
-                "{} has the key of this cluster's backups; keep a copy, but not in Git",
+                "{} now has the key of the local backups on the nodes; keep a copy, but not in Git",
                 path.display()
             ));
         }

@@ -51,7 +51,7 @@ fn other_key(backup: &Backup, seen: &FleetState) -> Option<Note> {
         )
     } else if is_key_unknown(seen) {
         format!(
-            "encrypts the backups from now on; keep a copy of {path} outside the cluster. If the target already has backups of this \
+            "names {path}, which encrypts the backups at the target from now on; keep a copy of it outside the cluster. If the target already has backups of this \
              cluster with another key, they still need that key."
         )
     } else {
@@ -61,7 +61,9 @@ fn other_key(backup: &Backup, seen: &FleetState) -> Option<Note> {
         host: None,
         field: KEY.into(),
         message,
-        help: format!("to keep the key of existing backups, answer no, and put that key into {path}"),
+        help: format!(
+            "to keep the key of existing backups, put that key into {path} before you apply this plan"
+        ),
         is_advice: true,
     })
 }

@@ -25,7 +25,7 @@ impl Plan {
         }
         if !seen.without_baseline.is_empty() {
             self.uncompared.push(format!(
-                "manual edits on {} are not detected, because no baseline is recorded there; to record one: kubewright cluster drift FILE --accept",
+                "it is unknown whether {} have manual edits, because their settings were never recorded; to record them as they are: kubewright cluster drift FILE --accept",
                 seen.without_baseline.join(", ")
             ));
         }

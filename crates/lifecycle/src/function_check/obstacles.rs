@@ -52,7 +52,8 @@ impl Function {
                 "add the option noauto to the swap entries in /etc/fstab, and disable whatever else turns swap on"
             }
             Self::ParametersAtBoot => "remove the line with that kernel parameter from its file",
-            Self::KubeletAtBoot | Self::RuntimeAtBoot => "enable the service with `systemctl enable`",
+            Self::KubeletAtBoot => "enable it on the node: systemctl enable kubelet",
+            Self::RuntimeAtBoot => "enable that service on the node with `systemctl enable`",
             Self::Quorum => "start the other etcd members first; to see their state: kubewright etcd status",
             Self::DaemonSet(_) | Self::CurrentPod(_) => {
                 "see the Pods of the DaemonSet: kubectl get pods --all-namespaces --output wide"

@@ -54,7 +54,7 @@ impl NodeRoom {
             let (now, requested) = (*self.allocatable.get(name)?, *before.requested.get(name)?);
             (now < *before.allocatable.get(name)? && now <= requested).then(|| {
                 format!(
-                    "it has too little room (OutOf{name}): its Pods need {}{unit}, and {}{unit} are allocatable",
+                    "it has too little room (OutOf{name}): its Pods needed {}{unit} before the change, and {}{unit} are allocatable",
                     requested.div_ceil(size),
                     now / size
                 )
@@ -95,8 +95,8 @@ mod tests {
         assert_eq!(
             room("50m", 1).shortages(&before),
             [
-                "it has too little room (OutOfcpu): its Pods need 400m, and 50m are allocatable",
-                "it has too little room (OutOfpods): its Pods need 2, and 1 are allocatable"
+                "it has too little room (OutOfcpu): its Pods needed 400m before the change, and 50m are allocatable",
+                "it has too little room (OutOfpods): its Pods needed 2 before the change, and 1 are allocatable"
             ]
         );
         let overfull = NodeRoom { allocatable: room("50m", 1).allocatable, ..before };

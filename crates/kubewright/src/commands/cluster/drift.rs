@@ -72,7 +72,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
             match seen.without_baseline.as_slice() {
                 [] => "The listed changes are accepted.\n".to_owned(),
                 nodes => format!(
-                    "The listed changes are accepted. A baseline is now recorded on {}.\n",
+                    "The listed changes are accepted. The settings of {} are now recorded.\n",
                     nodes.join(", ")
                 ),
             }

@@ -48,7 +48,7 @@ pub(super) fn consequences(proposal: &Proposal<'_, Fetched<'_>>) -> String {
             table::cell(&moved.to)
         )
     }));
-    lines.push("Then the file is applied, except for its manifests, and empty hosts join.".into());
+    lines.push("Then the cluster file is applied, except for the field manifests, and hosts that are not nodes join.".into());
     lines.extend(target(file).map(|target| match (&course.twin_of, wish.backups) {
         (None, _) => format!("At the end, the cluster takes over the backups in {target}."),
         (Some(_), BackupWish::Practice) => format!("This is a practice run: the cluster sends no backups, and nothing is written to {target}."),
@@ -72,14 +72,14 @@ fn of_backup(file: &ClusterFile, fetched: &Fetched<'_>, wish: &RestoreWish) -> V
     let loss = match fetched.time {
         Some(time) => {
             format!(
-                "since {time} ({} ago) are lost",
+                "since {time} ({} ago) will be lost",
                 human_duration::short(wish.now.duration_since(time.min(wish.now)))
             )
         }
-        None => format!("after revision {} are lost", backup.revision),
+        None => format!("after revision {} will be lost", backup.revision),
     };
     let mut lines = vec![
-        format!("The cluster is restored from {name}. All changes {loss}."),
+        format!("The cluster will be restored from {name}. All changes {loss}."),
         format!("The backup has Kubernetes {}. Nodes: {}.", table::cell(&backup.version), backup.nodes.len()),
     ];
     if let (Some(uid), Some(named)) = (&backup.cluster, &file.cluster_uid)
