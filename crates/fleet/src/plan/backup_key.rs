@@ -161,7 +161,10 @@ hosts: [{name: cp1, role: control-plane}, {name: w1}]
         let changed = message(&altered(KEY, Some("old"))).unwrap();
         assert!(changed.contains("have the key old, and backup.key has the key new"), "{changed}");
         assert!(changed.contains("still need the former key"), "{changed}");
-        assert!(message(&altered(TARGET, None)).is_some_and(|it| it.starts_with("encrypts the backups")));
+        assert!(
+            message(&altered(TARGET, None))
+                .is_some_and(|it| it.contains("encrypts the backups at the target"))
+        );
         assert_eq!(message(&altered(TARGET, Some("s3://other"))), None);
         assert_eq!(message(&[]), None);
     }
