@@ -10,7 +10,7 @@ mod links;
 mod origin;
 pub mod reference;
 pub mod results;
-mod sbom;
+pub mod sbom;
 #[cfg(test)]
 mod words;
 

@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 use super::report::{Outcome, Report};
+use crate::documents::sbom;
 use crate::error::Error;
 
 const ARGUMENTS: [&str; 4] = ["test", "--workspace", "--locked", "--no-fail-fast"];
@@ -16,6 +17,8 @@ const AS_NOBODY: &str = "--config=target.'cfg(unix)'.runner='setpriv --reuid=655
 pub fn run(report: &mut Report) -> Result<(), Error> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let failed = |source| Error::Build { command: format!("cargo {}", ARGUMENTS.join(" ")), source };
+    // A test runs `cargo tree`, which downloads crates that no build needs. As `nobody`, it could not store them.
+    sbom::generate()?;
     // Both streams share one pipe, so that the name of a crate comes before its tests.
     let (reader, writer) = std::io::pipe().map_err(failed)?;
     let mut child = Command::new(cargo)
