@@ -1,10 +1,15 @@
-//! `cluster backup --download`: brings a backup into a file of this machine, which `cluster restore` accepts.
+//! `cluster backup --download`: brings a host's backup into a file of this machine, which `cluster restore` accepts.
 
+use std::fs::File;
+use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
 
-use host::{Code, Diagnostic, Explain, Host};
+use host::files::PartialFile;
+use host::{Code, Diagnostic, Explain, Host, HostError};
 use kubeadm::Context;
-use lifecycle::backup::{Catalog, Destination, Inventory, Settings, fetch, first_that_opens, key_in};
+use lifecycle::backup::{Inventory, first_that_opens, key_in};
+use lifecycle::etcd::snapshot::read_key;
+use pki::BackupKey;
 
 use crate::FleetError;
 use crate::connection::hosts::Fleet;
@@ -51,46 +56,26 @@ impl<'a> BackupDownload<'a> {
         self.place.is_dir() || self.place.as_os_str().as_encoded_bytes().ends_with(b"/")
     }
 
-    /// Downloads a host's local backup.
-    pub async fn on_host(&self, fleet: &Fleet<'_>, name: &str) -> Result<DownloadedBackup, FleetError> {
-        let on_host = fleet.find_local_backup(Some(name))?;
-        let download = async |partial: &Path| {
-            on_host.download(self.context.host, partial)?;
-            self.key(fleet, &on_host, partial)
-        };
-        self.keep(name, download).await
-    }
-
-    /// Downloads a backup from the remote target, as a restore does. `context` has the route to that target.
-    pub async fn at_target(
-        &self,
-        context: Context<'_>,
-        remote: Settings,
-        name: &str,
-    ) -> Result<DownloadedBackup, FleetError> {
-        let destination = Destination::Named(remote.place);
-        let download = async |partial: &Path| {
-            let catalog = Catalog::observe_all(context, &destination, None).await?;
-            fetch(context, &catalog.target, catalog.choose(Some(name), None).await?, partial).await
-        };
-        let with_key = async |partial: &Path| {
-            download(partial).await.map_err(|e| refusal("the backup could not be downloaded", &e))?;
-            Ok(remote.key)
-        };
-        self.keep(name, with_key).await
-    }
-
-    /// The file gets its name only when all of it has been verified with the key that `download` returns.
-    async fn keep(
-        &self,
-        name: &str,
-        download: impl AsyncFnOnce(&Path) -> Result<PathBuf, FleetError>,
-    ) -> Result<DownloadedBackup, FleetError> {
-        let (host, own_name) = (self.context.host, name.rsplit('/').next().filter(|_| self.is_directory()));
-        let file = own_name.map_or_else(|| self.place.into(), |name| self.place.join(name));
+    /// Downloads a host's local backup. The file gets its name only when all of it has been verified with a key on this machine.
+    pub async fn run(&self, fleet: &Fleet<'_>, name: &str) -> Result<DownloadedBackup, FleetError> {
+        let (host, on_host) = (self.context.host, fleet.find_local_backup(Some(name))?);
+        let keys = self.key_change(fleet, &on_host)?;
+        let mut own_name = on_host.backup.file.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        if let Some(KeyChange { from, to, .. }) = &keys {
+            own_name = own_name.replace(&from.fingerprint(), &to.fingerprint());
+        }
+        let file = if self.is_directory() { self.place.join(own_name) } else { self.place.into() };
         let partial = file.with_added_extension(format!("{}.partial", std::process::id()));
+        on_host.download(host, &partial)?;
         let finished = async {
-            let key = download(&partial).await?;
+            let key = match keys {
+                Some(keys) => {
+                    keys.apply(host, &partial)
+                        .map_err(|e| FleetError::Host(HostError::file("encrypt", &partial, e)))?;
+                    keys.file
+                }
+                None => self.key(fleet, &on_host, &partial)?,
+            };
             Inventory::read(self.context, &partial, &key)
                 .await
                 .map_err(|e| refusal("the downloaded backup fails its check", &e))?;
@@ -102,6 +87,25 @@ impl<'a> BackupDownload<'a> {
         // If the removal fails, the name of the file still says what it is.
         let key = finished.await.inspect_err(|_| _ = host.remove_file(&partial))?;
         Ok(DownloadedBackup { file, key })
+    }
+
+    /// Returns `None` unless this machine has the key that the cluster file names, and the host's backup has another one.
+    fn key_change(
+        &self,
+        fleet: &Fleet<'_>,
+        on_host: &BackupOnHost<'_>,
+    ) -> Result<Option<KeyChange>, FleetError> {
+        let host = self.context.host;
+        let named = fleet.file.backup.as_ref().map(|it| it.settings().key).filter(|file| host.exists(file));
+        let Some(file) = named else { return Ok(None) };
+        let to =
+            read_key(host, &file).map_err(|e| refusal("the key of the cluster file cannot be read", &e))?;
+        let from = on_host.key()?.and_then(|text| BackupKey::parse(text.expose()).ok());
+        Ok(from.filter(|from| from.fingerprint() != to.fingerprint()).map(|from| KeyChange {
+            from,
+            to,
+            file,
+        }))
     }
 
     /// The key that the cluster file names or has beside it. If neither opens the backup, the host's key is saved beside the file.
@@ -125,6 +129,37 @@ impl<'a> BackupDownload<'a> {
             reason: format!("no key beside {} opens the backup, and none could be saved there", self.cluster_file.display()),
             help: "copy the key from /var/lib/kubewright/backup-keys on that host to a file *.key beside the cluster file".into(),
         })
+    }
+}
+
+/// Local backups have a key of their own. A download gets that of the cluster file, which the administrator is known to keep.
+struct KeyChange {
+    from: BackupKey,
+    to: BackupKey,
+    /// The file with the key `to`.
+    file: PathBuf,
+}
+
+impl KeyChange {
+    /// Replaces a backup by one with the other key. No plain text reaches the disk.
+    fn apply(&self, host: &dyn Host, backup: &Path) -> io::Result<()> {
+        let mut plain = self.from.decrypt(BufReader::new(File::open(backup)?)).map_err(io::Error::other)?;
+        let output = Appender(host.begin_file(backup, 0o600).map_err(io::Error::other)?);
+        let mut encrypted = self.to.identity().encrypt(output)?;
+        io::copy(&mut plain, &mut encrypted)?;
+        encrypted.finish()?.0.complete(&[]).map_err(io::Error::other)
+    }
+}
+
+struct Appender<'a>(Box<dyn PartialFile + 'a>);
+
+impl Write for Appender<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.append(bytes).map(|()| bytes.len()).map_err(io::Error::other)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 

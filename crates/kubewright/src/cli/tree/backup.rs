@@ -138,7 +138,7 @@ pub const CLUSTER_BACKUP: Command = Command::run(
 )
 .takes(Positionals::AtMost(1))
 .long(
-    r#"One control-plane host takes the backup, and sends it to the remote target. Without a target, the backup stays on
+    r#"One control-plane host takes the backup, and sends it to the remote target. Without a target, or with --download, the backup stays on
 that host. As after a scheduled backup, the oldest ones beyond the number to keep are deleted. Nothing restarts.
 
 A downloaded file is encrypted, appears only after it has been verified, and never replaces a file. If this machine lacks its key, the

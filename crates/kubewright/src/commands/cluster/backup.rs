@@ -5,13 +5,11 @@ use std::path::Path;
 use fleet::operations::backup::{BackupDownload, DownloadedBackup};
 use host::ShellWord;
 use kubeadm::Event;
-use lifecycle::backup::Settings;
 use lifecycle::backup::requests::TakenBackup;
 use serde_json::json;
 
 use super::arguments::file_argument;
 use super::hosts::on_one_control_plane;
-use super::http_proxy::DownloadRoute;
 use super::{Command, Failure, file, usage, warn};
 use crate::cli::names;
 use crate::commands::wait;
@@ -26,14 +24,10 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (path, file) = file(command)?;
     let download = place.map(|place| BackupDownload::prepare(context, &path, Path::new(place)));
     let download = download.transpose().map_err(|e| Failure::of(&e))?;
-    // A download must open with the file's key, which only the remote backups have.
-    let has_secrets =
-        |it: &Settings| it.place.credentials.iter().chain([&it.key]).all(|file| context.host.exists(file));
-    let remote = file.backup.as_ref().filter(|it| !it.is_local()).map(|it| it.settings()).filter(has_secrets);
     let (fleet, host, TakenBackup { name, flaw, warnings }) =
         on_one_control_plane(command, &file, |fleet, host| {
             context.say(format!("Taking a backup on {host}"));
-            fleet.back_up(host, download.is_some() && remote.is_none())
+            fleet.back_up(host, download.is_some())
         })?;
     warn(command, warnings);
     flaw.into_iter().for_each(|flaw| context.tell(Event::unfinished(flaw)));
@@ -47,15 +41,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let mut report = json!({ "result": "done", "changed": true, "host": host, "backup": name });
     if let Some(download) = &download {
         context.say("Downloading and verifying the backup");
-        let downloaded = match remote.filter(|_| !is_on_host) {
-            Some(remote) => {
-                let route = DownloadRoute::choose(context, file.proxy_for_downloads().as_ref());
-                wait(download.at_target(route.context(context), remote, &name))?
-            }
-            None => wait(download.on_host(&fleet, &name))?,
-        };
-        let DownloadedBackup { file, key } =
-            downloaded.map_err(|e| command.report_failed(&text, report.clone(), Failure::of(&e)))?;
+        let DownloadedBackup { file, key } = wait(download.run(&fleet, &name))?
+            .map_err(|e| command.report_failed(&text, report.clone(), Failure::of(&e)))?;
         report["file"] = file.display().to_string().into();
         report["keyFile"] = key.display().to_string().into();
         text += &format!(
