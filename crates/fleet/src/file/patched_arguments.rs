@@ -47,16 +47,20 @@ impl ClusterFile {
         let targets =
             Vec::from_iter(pods.into_iter().chain([(PatchTarget::KubeletConfiguration, json!({}))]));
         for own in self.hosts.iter().filter_map(|spec| spec.patches.as_ref()) {
+            let parse = |files| Patches::parse("", files, release).ok();
+            // A patch that needs what only the node's real document has would hide those after it.
+            let applies = |file: &PatchFile| {
+                parse(vec![file.clone()])
+                    .is_some_and(|one| targets.iter().all(|(target, bare)| one.apply(*target, bare).is_ok()))
+            };
             let files = own
                 .files
                 .iter()
                 .map(|(name, text)| PatchFile { path: name.clone(), content: text.as_str().into() });
-            let Ok(patches) = Patches::parse("", files.collect(), release).map(|it| it.judged_by(release))
-            else {
+            let Some(patches) = parse(files.filter(applies).collect()).map(|it| it.judged_by(release)) else {
                 continue;
             };
             for error in targets.iter().filter_map(|(target, bare)| patches.apply(*target, bare).err()) {
-                // Other errors may come from what only the node's real document has.
                 let ApplyReason::Misfit(misfit) = *error.reason else { continue };
                 let fault = Fault {
                     suggestion: misfit.fault.suggestion.clone(),

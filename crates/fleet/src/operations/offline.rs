@@ -20,8 +20,14 @@ impl ClusterFile {
             self.check_pod_range(path, 0)?;
         }
         self.check_distinct_hosts(path)?;
-        // A program in `PATH` is no part of the checkout.
-        if self.drain.wait_for.words.first().is_some_and(|program| program.contains('/')) {
+        // A program in `PATH`, or with an absolute path, is no part of the checkout.
+        if self
+            .drain
+            .wait_for
+            .words
+            .first()
+            .is_some_and(|program| program.contains('/') && !program.starts_with('/'))
+        {
             self.drain.wait_for.require_program(host)?;
         }
         self.check_completed_documents(path, host)?;

@@ -96,6 +96,8 @@ fn offline_finds_a_misspelt_field_in_a_patch() {
     let stage = Stage::new();
     stage.describe("- {name: cp1, role: control-plane, patches: patches}\n");
     fs::create_dir(stage.path("a/patches")).unwrap();
+    let needs_manifest = r#"[{"op": "remove", "path": "/spec/containers/0/livenessProbe"}]"#;
+    fs::write(stage.path("a/patches/etcd+json.json"), needs_manifest).unwrap();
     for (target, wrong, right) in [
         ("kubeletconfiguration", "maxPod: 3", "maxPods: 3"),
         (
