@@ -156,10 +156,7 @@ impl Backup {
 
     pub(crate) fn order(&self) -> BackupOrder {
         // `ssh` rejects a private key with the line ends of Windows, or without the last one.
-        // Blank lines at the end mean nothing, and a CI's store may add one.
-        let lines = |file: &NamedFile| {
-            file.text().trim_end_matches(['\r', '\n']).lines().flat_map(|line| [line, "\n"]).collect()
-        };
+        let lines = |file: &NamedFile| file.text().lines().flat_map(|line| [line, "\n"]).collect();
         BackupOrder {
             settings: self.settings(),
             key: lines(&self.key),

@@ -73,7 +73,10 @@ impl BackupOrder {
             self.files().into_iter().skip(1).zip([credentials.as_ref(), trust.as_ref()])
         {
             let found = path.map(|path| host.read_lossy(path)).transpose()?.flatten().map(Secret::new);
-            if found.as_ref().map(Secret::expose) != wanted {
+            // Blank lines at the end mean nothing, and a CI's store may add one.
+            if found.as_ref().map(|it| it.expose().trim_end_matches('\n'))
+                != wanted.map(|it| it.trim_end_matches('\n'))
+            {
                 changes.push(file_change(format!("backup.{name}"), found.is_some(), wanted.is_some()));
             }
         }
