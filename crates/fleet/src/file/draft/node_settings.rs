@@ -7,7 +7,7 @@ use std::path::Path;
 use cluster::artifacts::layout::KUBELET_FLAGS_ENV;
 use cluster::artifacts::static_pod::{Component, Edit};
 use host::{Diagnostic, HostError, Observe};
-use kubeadm::actions::node::containerd::{REGISTRIES, open_files};
+use kubeadm::actions::node::containerd::{CONFIG, REGISTRIES, open_files};
 use kubeadm::actions::unit;
 use kubeadm::control_plane::kept_patches;
 use kubeadm::observed::facts::files_below;
@@ -78,6 +78,9 @@ impl ListNodeSettings {
         let patches = files_below(host, &kept_patches::path())?.into_iter().flatten().map(|it| it.path);
         let pods = static_pods(host).into_iter().map(|(path, _)| path.display().to_string());
         let pods = pods.filter(|path| Component::ALL.iter().all(|it| it.manifest() != *path));
+        let config = host.read_lossy(Path::new(CONFIG))?.unwrap_or_default();
+        let has_registries =
+            ["registry.mirrors.", "registry.configs."].iter().any(|table| config.contains(table));
         let notes = [
             note("flags of the kubelet", flags, "add them to kubeletExtraArgs"),
             note("flags of the kubelet", node_ip, "set internalAddress"),
@@ -93,7 +96,11 @@ impl ListNodeSettings {
             ),
             note(
                 "registry settings of containerd",
-                own_files(host, Path::new(REGISTRIES))?,
+                [
+                    own_files(host, Path::new(REGISTRIES))?,
+                    Vec::from_iter(has_registries.then(|| CONFIG.into())),
+                ]
+                .concat(),
                 "describe them for registries",
             ),
             note(
@@ -170,13 +177,13 @@ mod tests {
         let (mirror, drop_ins) =
             ("/etc/containerd/certs.d/a/hosts.toml", "/etc/systemd/system/containerd.service.d");
         let mut host = FakeHost::ready();
-        host.file(mirror, "");
+        host.file(mirror, "").file(CONFIG, "[plugins.cri.registry.mirrors.b]");
         for name in ["http-proxy.conf", "kubewright-http-proxy.conf"] {
             host.file(&format!("{drop_ins}/{name}"), "");
         }
         host.file(&format!("{drop_ins}/limit.conf"), "[Service]\nLimitNOFILE=1048576\n");
         let found = ListNodeSettings { kubelet: json!({}) }.of_files(&host).unwrap().join("\n");
-        assert!(found.contains(&format!(": {mirror}; ")), "{found}");
+        assert!(found.contains(&format!(": {mirror}, {CONFIG}; ")), "{found}");
         assert!(found.contains(&format!(": {drop_ins}/http-proxy.conf; ")), "{found}");
     }
 
