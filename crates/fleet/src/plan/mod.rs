@@ -53,6 +53,7 @@ pub use remnant::Remnant;
 pub use runtime::runtime_warnings;
 pub use step::Step;
 pub use teardown::teardown;
+pub use uncompared::ADVICE_TO_RECORD;
 pub use versions::{minor_versions_before, oldest};
 use view::View;
 

@@ -7,6 +7,8 @@ use super::changes::Consequences;
 use super::{FleetState, Note, Plan};
 use crate::file::{ClusterFile, UID};
 
+/// The end of the sentence on nodes without a baseline.
+pub const ADVICE_TO_RECORD: &str = "; to record them as they are: kubewright cluster drift FILE --accept";
 const HELP_FOR_SECRET: &str = "correct its name, or get it from where you keep secrets; a plan can be saved without it, and applied where it exists";
 
 impl Plan {
@@ -25,7 +27,7 @@ impl Plan {
         }
         if !seen.without_baseline.is_empty() {
             self.uncompared.push(format!(
-                "it is unknown whether {} have manual edits, because their settings were never recorded; to record them as they are: kubewright cluster drift FILE --accept",
+                "it is unknown whether there are manual edits on {}, because no settings were recorded there{ADVICE_TO_RECORD}",
                 seen.without_baseline.join(", ")
             ));
         }

@@ -7,7 +7,7 @@ use fleet::FleetError;
 use fleet::connection::hosts::Fleet;
 use fleet::file::ClusterFile;
 use fleet::observed::{Edited, FleetState};
-use fleet::plan::{Plan, is_lost_with_upgrades};
+use fleet::plan::{ADVICE_TO_RECORD, Plan, is_lost_with_upgrades};
 use host::{Code, ShellWord};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
@@ -40,6 +40,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let mut whole = file.clone();
     let (fleet, seen, mut plan) = compare(command, &path, &file, &mut whole)?;
     keep_only(&mut plan.edits, &only)?;
+    if choice == Some(Choice::Accept) {
+        plan.uncompared.iter_mut().for_each(|sentence| *sentence = sentence.replace(ADVICE_TO_RECORD, ""));
+    }
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
     let document = Document::own_kind(
         "ClusterDrift",

@@ -48,8 +48,15 @@ pub(super) fn on_one_control_plane<'f, T>(
         }
     }
     let none = || {
-        let help = "create the cluster: kubewright cluster apply FILE";
-        Failure::plain(Code("cluster.none"), "no host is a control-plane node yet", Some(help.into()))
+        let (message, help) = if file.names_cluster() {
+            (
+                "no host is a control-plane node any more",
+                "see what the hosts are: kubewright cluster doctor FILE",
+            )
+        } else {
+            ("no host is a control-plane node yet", "create the cluster: kubewright cluster apply FILE")
+        };
+        Failure::plain(Code("cluster.none"), message, Some(help.into()))
     };
     Err(FleetError::join(failures.into_iter().map(|(_, error)| error).collect())
         .map_or_else(none, |e| Failure::of(&e)))
