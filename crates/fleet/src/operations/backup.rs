@@ -142,6 +142,7 @@ struct KeyChange {
 
 impl KeyChange {
     /// Replaces a backup by one with the other key. No plain text reaches the disk.
+    #[allow(clippy::disallowed_methods, reason = "a backup may be larger than the memory, so it is streamed")]
     fn apply(&self, host: &dyn Host, backup: &Path) -> io::Result<()> {
         let mut plain = self.from.decrypt(BufReader::new(File::open(backup)?)).map_err(io::Error::other)?;
         let output = Appender(host.begin_file(backup, 0o600).map_err(io::Error::other)?);
