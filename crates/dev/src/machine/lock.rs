@@ -104,7 +104,8 @@ mod tests {
         drop(lock);
         assert!(taken(&path));
         drop(copy);
-        assert!(!taken(&path));
+        // A process that another test starts has a copy too, until it executes its program.
+        acquire(&path).unwrap();
         std::fs::remove_dir_all(directory).unwrap();
     }
 
