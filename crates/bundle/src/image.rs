@@ -1,6 +1,6 @@
 //! Names the images in an image archive, from the archive's first bytes.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 /// The archives of `bundle create` have their table within this many bytes.
 pub const IMAGE_TABLE_BYTES: usize = 64 << 10;
@@ -8,7 +8,7 @@ pub const IMAGE_TABLE_BYTES: usize = 64 << 10;
 const TABLE: &str = "manifest.json";
 
 /// An image in an archive.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchivedImage {
     /// Its name with the tag.
     pub reference: String,

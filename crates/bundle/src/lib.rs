@@ -11,6 +11,7 @@
 mod checksum;
 mod collect;
 mod error;
+mod excerpt;
 mod frame;
 mod image;
 mod manifest;
@@ -21,6 +22,7 @@ mod write;
 pub use checksum::Checksum;
 pub use collect::files_below;
 pub use error::BundleError;
+pub use excerpt::Excerpt;
 pub use frame::digest;
 pub use image::{ArchivedImage, IMAGE_TABLE_BYTES, archived_images};
 pub use manifest::{CONFORMANCE, Entry, IMAGES, Manifest, ROOT, image_path};

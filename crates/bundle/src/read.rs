@@ -94,9 +94,7 @@ pub struct Verified {
 impl Verified {
     /// Returns every file with the offset of its content in the archive.
     pub fn files(&self) -> Result<Vec<(&Entry, u64)>, BundleError> {
-        let blocks = |size: u64| BLOCK as u64 + size.next_multiple_of(BLOCK as u64);
-        let manifest = blocks(self.manifest.to_bytes()?.len() as u64);
-        let mut place = manifest + blocks(self.digest.len() as u64 + 1);
+        let mut place = self.head_size()?;
         let mut next = |entry: &Entry| {
             let content = place + BLOCK as u64;
             place += blocks(entry.size);
@@ -104,6 +102,16 @@ impl Verified {
         };
         Ok(self.manifest.files.iter().map(|entry| (entry, next(entry))).collect())
     }
+
+    /// The number of bytes before the first file's header.
+    pub(crate) fn head_size(&self) -> Result<u64, BundleError> {
+        Ok(blocks(self.manifest.to_bytes()?.len() as u64) + blocks(self.digest.len() as u64 + 1))
+    }
+}
+
+/// The size of a file with its header and its padding.
+fn blocks(size: u64) -> u64 {
+    BLOCK as u64 + size.next_multiple_of(BLOCK as u64)
 }
 
 /// Reads a file and its padding. Memory grows with the bytes actually read, not with the declared size.

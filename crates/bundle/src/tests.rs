@@ -258,3 +258,18 @@ fn images_with_digests_get_paths_that_fit_and_differ() {
     assert!(path(1).len() <= 100 && path(1) != path(2), "{}", path(1));
     assert_eq!(crate::image_path("registry.k8s.io/pause:3.10"), "images/registry.k8s.io/pause/3.10.tar");
 }
+
+#[test]
+fn an_excerpt_is_the_bundle_that_its_files_alone_would_make() {
+    let (bytes, _) = archive("whole");
+    let whole = Bundle::open(bytes.as_slice()).unwrap().verify().unwrap();
+    for kept in ["", "root/", "images/", "nothing"] {
+        let excerpt = whole.excerpt(|entry| entry.path.starts_with(kept)).unwrap();
+        let parts = excerpt.ranges.iter().map(|range| &bytes[range.start as usize..range.end as usize]);
+        let found = [excerpt.head, Vec::from_iter(parts).concat()].concat();
+        let (mut files, mut expected) = (contents("whole"), Vec::new());
+        files.retain(|file| file.path.starts_with(kept));
+        assert_eq!(excerpt.digest, write(&mut expected, "v1.37.0", "amd64", &files).unwrap());
+        assert_eq!(found, expected, "{kept}");
+    }
+}

@@ -50,10 +50,7 @@ pub fn write(
 ) -> Result<String, BundleError> {
     let entries = contents.iter().map(describe).collect::<Result<_, _>>()?;
     let manifest = Manifest::new(kubernetes_version, architecture, entries)?;
-    let text = manifest.to_bytes()?;
-    let digest = frame::digest(&text);
-    add(target, MANIFEST, 0o644, &text)?;
-    add(target, DIGEST, 0o644, format!("{digest}\n").as_bytes())?;
+    let digest = write_head(target, &manifest)?;
     for entry in &manifest.files {
         let damaged = || BundleError::Damaged { what: entry.path.clone() };
         let content = contents.iter().find(|content| content.path == entry.path).ok_or_else(damaged)?;
@@ -68,6 +65,15 @@ pub fn write(
     }
     target.write_all(&END)?;
     target.flush()?;
+    Ok(digest)
+}
+
+/// Writes the manifest and its digest, and returns that.
+pub(crate) fn write_head(target: &mut impl Write, manifest: &Manifest) -> Result<String, BundleError> {
+    let text = manifest.to_bytes()?;
+    let digest = frame::digest(&text);
+    add(target, MANIFEST, 0o644, &text)?;
+    add(target, DIGEST, 0o644, format!("{digest}\n").as_bytes())?;
     Ok(digest)
 }
 

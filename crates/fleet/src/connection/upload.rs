@@ -1,11 +1,11 @@
 //! Local files that are uploaded to hosts.
 
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use bundle::Checksum;
+use bundle::{Checksum, Excerpt};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
@@ -15,7 +15,9 @@ use crate::FleetError;
 #[derive(Clone, Debug)]
 pub struct Upload {
     path: PathBuf,
-    /// The SHA-256 of the content, in hexadecimal.
+    /// The part of the bundle at `path` that is uploaded in place of the whole file.
+    excerpt: Option<Excerpt>,
+    /// The SHA-256 of the content in hexadecimal, or the digest of the excerpt.
     pub digest: String,
     /// The size in bytes.
     pub(crate) length: u64,
@@ -38,7 +40,29 @@ impl Upload {
             length += read as u64;
         }
         let digest = hash.sha256();
-        Ok(Self { path: path.into(), digest, length, packed: Arc::default() })
+        Ok(Self { path: path.into(), excerpt: None, digest, length, packed: Arc::default() })
+    }
+
+    /// A part of the bundle at `path`.
+    pub(crate) fn of_excerpt(path: &Path, excerpt: Excerpt) -> Self {
+        let length =
+            excerpt.head.len() as u64 + excerpt.ranges.iter().map(|it| it.end - it.start).sum::<u64>();
+        Self {
+            path: path.into(),
+            digest: excerpt.digest.clone(),
+            excerpt: Some(excerpt),
+            length,
+            packed: Arc::default(),
+        }
+    }
+
+    /// The number of leading bytes by which a copy is recognized, and their SHA-256. The head of a bundle has the checksums of the
+    /// rest, which its reader verifies.
+    pub(crate) fn fingerprint(&self) -> (u64, String) {
+        match &self.excerpt {
+            Some(Excerpt { head, .. }) => (head.len() as u64, bundle::digest(head)),
+            None => (self.length + 1, self.digest.clone()),
+        }
     }
 
     /// Returns the gzip-compressed content, for slow connections. It is compressed once, and all hosts wait for that.
@@ -62,8 +86,15 @@ impl Upload {
     }
 
     /// Opens the file, to send it in parts without a copy in memory for each host.
-    pub(crate) fn open(&self) -> Result<File, FleetError> {
-        open(&self.path)
+    pub(crate) fn open(&self) -> Result<Box<dyn Read + '_>, FleetError> {
+        let Some(Excerpt { head, ranges, .. }) = &self.excerpt else {
+            return Ok(Box::new(open(&self.path)?));
+        };
+        ranges.iter().try_fold(Box::new(head.as_slice()) as Box<dyn Read>, |earlier, range| {
+            let mut file = open(&self.path)?;
+            file.seek(SeekFrom::Start(range.start)).map_err(|source| self.unreadable(source))?;
+            Ok(Box::new(earlier.chain(file.take(range.end - range.start))) as Box<dyn Read>)
+        })
     }
 
     /// The error for a failed read of this file.

@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
 use super::described::Described;
-use super::{ClusterFile, document};
+use super::{ClusterFile, HostSpec, Role, document};
 use crate::FleetError;
 
 /// A file that `bundle create` has written.
@@ -115,9 +115,10 @@ impl ClusterFile {
         Ok(())
     }
 
-    /// Returns the contents of the bundle for a processor, if it has the Kubernetes version of the cluster file.
-    pub(crate) fn bundle_contents(&self, processor: &str) -> Option<BundleContents> {
+    /// Returns what a host needs of the bundle for its processor, if that has the Kubernetes version of the cluster file.
+    pub(crate) fn bundle_contents(&self, host: &HostSpec, processor: &str) -> Option<BundleContents> {
         let contents = self.bundle.for_processor(processor)?.contents.as_ref().ok()?;
-        (contents.version == self.kubernetes_version).then(|| contents.clone())
+        (contents.version == self.kubernetes_version)
+            .then(|| contents.clone().for_node(host.role == Role::ControlPlane))
     }
 }

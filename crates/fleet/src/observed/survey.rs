@@ -118,7 +118,7 @@ impl Fleet<'_> {
             if is_node || !facts.is_prepared_for(&self.file.kubernetes_version) {
                 return None;
             }
-            Some((connection, CompareBundle(self.file.bundle_contents(connection.processor)?)))
+            Some((connection, CompareBundle(self.file.bundle_contents(host, connection.processor)?)))
         };
         let asked: Vec<_> = self.file.hosts.iter().filter_map(prepared).collect();
         ask_each(&asked)
@@ -139,7 +139,7 @@ impl Fleet<'_> {
             let mut settings =
                 (is_node && Some(&facts.authority) == authority).then(|| self.file.own_settings(host))?;
             // Skip the comparison for a node of another version, because its upgrade installs the whole bundle anyway.
-            let bundle = self.file.bundle_contents(connection.processor);
+            let bundle = self.file.bundle_contents(host, connection.processor);
             settings.bundle = bundle.filter(|bundle| facts.kubelet.as_ref() == Some(&bundle.version));
             Some((connection, CompareOwnSettings(settings)))
         };

@@ -24,7 +24,11 @@ impl Run<'_> {
             (Action::Prepare | Action::InstallPackages | Action::InstallRuntime, _) => {
                 fleet.install(site, step.action, self.order.supplies)
             }
-            (Action::LoadImages, _) => fleet.load_images(site, bundle()?).map(drop),
+            (Action::LoadImages, _) => {
+                bundle()?.load_images(site)?;
+                // A full disk or a slow link must not be met while the node is drained.
+                bundle()?.upload_for_upgrade(site).map(drop)
+            }
             (Action::DownloadUpgrade, _) => fleet.download_upgrade(site, &self.order.plan.then),
             (Action::CheckRuntime, _) => fleet.check_runtime(site, bundle()?),
             (Action::AddImages, _) => {

@@ -1,9 +1,8 @@
 //! Provides the bundles that the steps of a plan upload: those that the cluster file names, or downloaded ones.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use bundle::Verified;
 use cluster::api::http_proxy::HttpProxy;
 use host::Observe;
 use kubeadm::actions::bundled::{Pin, read_program, verify};
@@ -11,7 +10,6 @@ use kubeadm::observed::containerd::{NAME, version_in};
 use upstream::containerd::ContainerdVersion;
 
 use crate::FleetError;
-use crate::connection::Upload;
 use crate::file::ClusterFile;
 use crate::observed::FleetState;
 use crate::plan::{Action, Plan, Step};
@@ -78,7 +76,7 @@ pub fn verify_named(
             return Err(FleetError::Usage { reason, help });
         }
         let has_runtime = offered.is_some() && offered == file.containerd();
-        let supply = supply(&bundle.path, verified)?;
+        let supply = Supply::new(host, &bundle.path, verified);
         supplies.runtime.extend(has_runtime.then(|| (*processor, supply.clone())));
         supplies.kubernetes.insert(processor, supply);
     }
@@ -98,8 +96,9 @@ pub fn download_missing<E: From<FleetError>>(
     let ((for_kubernetes, for_runtime), mut supplies) = (processors(seen, plan), named);
     let proxy_of_file = file.proxy_for_downloads();
     let proxy = proxy_of_file.as_ref();
-    let open =
-        |(path, pin): (PathBuf, Pin)| supply(&path, verify(host, &path, &pin).map_err(FleetError::Bundle)?);
+    let open = |(path, pin): (PathBuf, Pin)| {
+        verify(host, &path, &pin).map(|bundle| Supply::new(host, &path, bundle)).map_err(FleetError::Bundle)
+    };
     for architecture in for_kubernetes.into_iter().filter(|_| file.bundle.0.is_empty()) {
         let wanted = |version| WantedBundle::Kubernetes {
             version,
@@ -125,8 +124,4 @@ fn processors(seen: &FleetState, plan: &Plan) -> (BTreeSet<&'static str>, BTreeS
         plan.steps.iter().filter(needs).filter_map(|step| seen.processors.get(&step.host).copied()).collect()
     };
     (of(&|step| plan.needs_bundle(step)), of(&|step| step.action.needs_runtime()))
-}
-
-fn supply(path: &Path, Verified { manifest, digest }: Verified) -> Result<Supply, FleetError> {
-    Ok(Supply { file: Upload::new(path)?, digest: format!("sha256:{digest}"), contents: manifest.into() })
 }

@@ -21,7 +21,7 @@ use crate::file::patches::Patches;
 use crate::observed::FleetState;
 use crate::observed::drift::Difference;
 use crate::plan::{NEXT_ENDPOINT, Plan};
-use crate::run::supply::Supply;
+use crate::run::supplied_bundle::Supply;
 
 /// The file name of the uploaded Pod network manifest on a host.
 const MANIFEST: &str = "network.yaml";
@@ -44,7 +44,7 @@ impl Fleet<'_> {
         let nodes: Vec<_> =
             hosts.filter_map(|host| Some((host, self.connections.get(&host.name)?))).collect();
         let done = in_parallel(&nodes, PARALLEL_QUERIES, |(host, node)| {
-            let bundle = self.file.bundle_contents(node.processor);
+            let bundle = self.file.bundle_contents(host, node.processor);
             receive(node, Received::Unchanged(OwnSettings { bundle, ..self.file.own_settings(host) }))
         });
         all(done).map(drop)
@@ -53,7 +53,7 @@ impl Fleet<'_> {
     /// Records on a new node the settings that it was created with. `is_supplied` means that this run brought the
     /// bundle to the host.
     pub(crate) fn remember_new_node(&self, site: Site<'_>, is_supplied: bool) -> Result<(), FleetError> {
-        let bundle = self.file.bundle_contents(site.connection.processor);
+        let bundle = self.file.bundle_contents(site.host, site.connection.processor);
         let settings = OwnSettings { bundle, ..self.file.own_settings(site.host) };
         if is_supplied || settings.bundle.is_none() {
             return receive(site.connection, Received::All(settings));
@@ -79,8 +79,8 @@ impl Fleet<'_> {
         bundle: &Supply,
         is_node: bool,
     ) -> Result<(), FleetError> {
-        site.connection.forget_file(&self.load_images(site, bundle)?)?;
-        if is_node { receive(site.connection, Received::Bundle(bundle.contents.clone())) } else { Ok(()) }
+        bundle.load_images(site)?;
+        if is_node { receive(site.connection, Received::Bundle(bundle.contents(site.host))) } else { Ok(()) }
     }
 
     /// Applies the patches of the cluster file to the node, except those that an earlier step has applied.

@@ -23,6 +23,7 @@ mod pace;
 mod ports;
 mod recovery;
 mod rollback;
+mod supplied_bundle;
 pub mod supply;
 mod workloads;
 

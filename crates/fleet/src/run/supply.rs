@@ -7,9 +7,10 @@ use cluster::api::version::KubernetesVersion;
 use host::parallel::in_parallel;
 use lifecycle::agent::requests::ObserveFacts;
 use lifecycle::maintenance::requests::FindNewestPackage;
-use lifecycle::settings::own_settings::{BundleContents, Phase, Received};
+use lifecycle::settings::own_settings::{Phase, Received};
 use upstream::containerd::ContainerdVersion;
 
+pub use super::supplied_bundle::Supply;
 use crate::FleetError;
 use crate::connection::hosts::{Arrival, Fleet, PARALLEL_QUERIES, all};
 use crate::connection::{Site, Upload};
@@ -17,21 +18,8 @@ use crate::file::State;
 use crate::plan::Action;
 use lifecycle::settings::own_settings::requests::RecordReceived;
 
-/// The names of uploaded files on a host.
-const BUNDLE: &str = "bundle";
-const RUNTIME_BUNDLE: &str = "runtime-bundle";
+/// The name of the uploaded key on a host.
 const REPOSITORY_KEY: &str = "repository-key";
-
-/// A bundle to upload to hosts. They verify it against its digest.
-#[derive(Clone, Debug)]
-pub struct Supply {
-    /// The bundle file on this machine.
-    pub file: Upload,
-    /// The digest as `bundle create` prints it: `sha256:...`.
-    pub digest: String,
-    /// The summary of the bundle that nodes record.
-    pub contents: BundleContents,
-}
 
 /// The bundles that the steps of a plan need, by processor.
 #[derive(Clone, Debug, Default)]
@@ -87,9 +75,9 @@ impl Fleet<'_> {
                 facts.containerd.as_deref().and_then(ContainerdVersion::parse) < self.file.containerd();
             return if is_older { self.upgrade_runtime(site, bundle) } else { Ok(()) };
         }
-        let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        self.run_node_prepare(site, &["--bundle", &path, "--digest", &bundle.digest], "")?;
-        site.connection.forget_file(&path)
+        let uploaded = bundle.upload_for_new_node(site)?;
+        self.run_node_prepare(site, &uploaded.flags(), "")?;
+        site.connection.forget_file(&uploaded.path)
     }
 
     fn run_node_prepare(&self, site: Site<'_>, flags: &[&str], input: &str) -> Result<(), FleetError> {
@@ -114,13 +102,6 @@ impl Fleet<'_> {
         key.map_or(Ok(()), |path| site.connection.forget_file(&path))
     }
 
-    /// Loads the images of the bundle and returns its path on the host. The bundle stays there for the node's upgrade.
-    pub(crate) fn load_images(&self, site: Site<'_>, bundle: &Supply) -> Result<String, FleetError> {
-        let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        site.operate(&["bundle", "load", &path, "--digest", &bundle.digest], &[])?;
-        Ok(path)
-    }
-
     /// Lets the node download the packages and images of the file's version, and of the `later` ones.
     pub(crate) fn download_upgrade(&self, site: Site<'_>, later: &[String]) -> Result<(), FleetError> {
         let ignored = format!("--ignore-preflight-errors={}", self.file.ignore_preflight_errors.join(","));
@@ -142,10 +123,10 @@ impl Fleet<'_> {
             self.upgrade(site, &words.collect::<Vec<_>>(), phases)
         };
         let Some(bundle) = bundle else { return upgrade(&["--packages"]) };
-        let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        upgrade(&["--bundle", &path, "--digest", &bundle.digest])?;
-        site.connection.query(&RecordReceived(Received::Bundle(bundle.contents.clone())))?;
-        site.connection.forget_file(&path)
+        let uploaded = bundle.upload_for_upgrade(site)?;
+        upgrade(&uploaded.flags())?;
+        site.connection.query(&RecordReceived(Received::Bundle(bundle.contents(site.host))))?;
+        site.connection.forget_file(&uploaded.path)
     }
 
     /// Runs the checks of an upgrade of containerd. The bundle stays on the node for the upgrade.
@@ -166,11 +147,8 @@ impl Fleet<'_> {
         bundle: &Supply,
         flags: &[&str],
     ) -> Result<String, FleetError> {
-        let path = site.connection.bring_file(RUNTIME_BUNDLE, &bundle.file)?;
-        site.operate(
-            &[&["node", "runtime", "upgrade", "--bundle", &path, "--digest", &bundle.digest], flags].concat(),
-            &[],
-        )?;
-        Ok(path)
+        let uploaded = bundle.upload_runtime(site)?;
+        site.operate(&[&["node", "runtime", "upgrade"], &uploaded.flags()[..], flags].concat(), &[])?;
+        Ok(uploaded.path)
     }
 }

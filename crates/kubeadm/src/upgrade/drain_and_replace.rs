@@ -24,7 +24,7 @@ use super::error::UpgradeError;
 
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::ForeignKubelet;
-use crate::actions::bundled::{BundleRelease, Bundled, Package, Pin, Presence};
+use crate::actions::bundled::{BundleRelease, Bundled, KUBELET, Package, Pin, Presence, is_upgraded};
 use crate::actions::components::change::ComponentChange;
 use crate::actions::components::disruption::Outage;
 use crate::actions::components::static_pod_host::StaticPodHost;
@@ -48,9 +48,6 @@ const PHASE: &str = "kubelet-config";
 const STANDSTILL: &str = "kubelet-config/programs";
 /// The step in which the control plane restarts for a new kubelet.
 const HAND_OVER: &str = "kubelet-config/control-plane";
-/// The parts of a bundle that replace files on the node: binaries and units. Kubewright itself is excluded, because the
-/// user chose its version. `/etc` belongs to the administrator.
-const REPLACED: [&str; 2] = ["usr/", "opt/"];
 
 /// The optional steps that the user requested.
 #[derive(Clone, Debug, Default)]
@@ -231,7 +228,7 @@ async fn programs(
     for entry in &package.verified().manifest.files {
         // A bundle can have more than images and programs, such as conformance tests.
         let Some(inner) = entry.path.strip_prefix(ROOT) else { continue };
-        let replaced = REPLACED.iter().any(|prefix| inner.starts_with(prefix)) && !package.is_itself(entry);
+        let replaced = is_upgraded(&package.verified().manifest, entry);
         let is_of_runtime = package.is_of_runtime(entry);
         if !replaced || (is_of_runtime && !brings_runtime) || package.is_there(host, entry)? {
             continue;
@@ -305,7 +302,7 @@ fn name_what_stays(context: Context<'_>, package: &Package, brings_runtime: bool
              with the installer that has written {}.",
             unit.display()
         )),
-        None if brings_runtime => {}
+        None if brings_runtime || package.place_of_runtime().is_none() => {}
         None => context.say(
             "The container runtime is not from a bundle, and stays. To upgrade containerd: kubewright node runtime upgrade",
         ),

@@ -162,6 +162,7 @@ while read -r question; do
     '{"proxy/start"'*) printf 127.0.0.1:7443 >"$host/proxy"; echo '{"Ok":null}' ;;
     '{"firstKey"'*) echo '{"Ok":true}' ;;
     '{"bundle"'*) echo "{\"Ok\":$(has lacks || echo '{}')}" ;;
+    '{"offerBundle"'*) echo '{"Ok":[]}' ;;
     '{"mark"'*) mark "$question"; echo '{"Ok":null}' ;;
     '"confirm"') if [ -e "$host/lost" ]; then echo '{"Ok":"another run"}'; else echo '{"Ok":null}'; fi ;;
     '{"invite"'*) echo '{"Ok":{"token":"abcdef.0123456789abcdef","key":null}}' ;;

@@ -65,7 +65,7 @@ serve! {
         LinkApiServerFiles, PlaceBackupFiles, ForgetPasswords, ObserveHttpProxy, ObserveRegistries,
     ],
     lifecycle::settings::own_settings::requests => [
-        CompareOwnSettings, CompareBundle, RecordReceived, SetKubeletArguments, SetKubeletLabels,
+        CompareOwnSettings, CompareBundle, OfferBundle, RecordReceived, SetKubeletArguments, SetKubeletLabels,
         SaveFormerPatches, PlacePatches, ObservePatches, ObserveKubeletArguments, RestoreKubeletArguments, ObserveEdits,
         RestoreEdits,
     ],

@@ -25,9 +25,10 @@ impl SshTransport {
     /// Uploads a file unless the host has it already, and returns its path on the host.
     pub(super) fn bring(&self, name: &str, file: &Upload) -> Result<String, FleetError> {
         let path = format!("{DIRECTORY}/{name}");
-        let check = format!("sha256sum {} 2>/dev/null || true", ShellWord::new(&path));
-        if !self.succeed("looking for a file", &self.as_root(&check), &[])?.starts_with(file.digest.as_str())
-        {
+        let (length, digest) = file.fingerprint();
+        let quoted = ShellWord::new(&path);
+        let check = format!("test -f {quoted} && head -c {length} {quoted} | sha256sum 2>/dev/null || true");
+        if !self.succeed("looking for a file", &self.as_root(&check), &[])?.starts_with(&digest) {
             query(&self.name, self, &PrepareUpload { name: name.into(), bytes: file.length })?;
             self.send(file, &receive_file(DIRECTORY, &path, file.length))?;
         }

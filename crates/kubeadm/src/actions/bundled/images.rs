@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::{fmt, io};
 
-use bundle::{Checksum, Entry};
+use bundle::{ArchivedImage, Checksum, Entry};
 use cri::Runtime;
 use host::action::Action;
 use host::commands::LargeInput;
@@ -42,30 +42,36 @@ impl Package {
         host: &dyn Observe,
         runtime: Option<&Runtime>,
     ) -> Vec<(&Entry, Presence)> {
-        let Some(runtime) = runtime else {
-            return self.images().map(|archive| (archive, Presence::Missing)).collect();
-        };
         let tables: Vec<_> = self.images().map(|archive| self.images_in(host, archive)).collect();
-        let wanted: BTreeMap<_, _> =
-            tables.iter().flatten().flatten().map(|image| (&image.reference, &image.id)).collect();
-        let mut outdated = BTreeSet::new();
-        for (reference, id) in wanted {
-            let found = runtime.image_id(reference).await.ok().flatten();
-            if found.is_none_or(|found| found.trim_start_matches("sha256:") != id.as_str()) {
-                outdated.insert(reference);
-            }
-        }
-        let presences = tables.iter().map(|table| match table {
-            None => Presence::Unknown,
-            Some(images) if images.iter().any(|image| outdated.contains(&image.reference)) => {
-                // The import replaces all of these, so later archives with one of the names must follow.
-                outdated.extend(images.iter().map(|image| &image.reference));
-                Presence::Missing
-            }
-            Some(_) => Presence::Imported,
-        });
-        self.images().zip(presences).collect()
+        self.images().zip(compare_tables(&tables, runtime).await).collect()
     }
+}
+
+/// Like [`Package::compare_images`], for the tables of the archives.
+pub(super) async fn compare_tables(
+    tables: &[Option<Vec<ArchivedImage>>],
+    runtime: Option<&Runtime>,
+) -> Vec<Presence> {
+    let Some(runtime) = runtime else { return vec![Presence::Missing; tables.len()] };
+    let wanted: BTreeMap<_, _> =
+        tables.iter().flatten().flatten().map(|image| (&image.reference, &image.id)).collect();
+    let mut outdated = BTreeSet::new();
+    for (reference, id) in wanted {
+        let found = runtime.image_id(reference).await.ok().flatten();
+        if found.is_none_or(|found| found.trim_start_matches("sha256:") != id.as_str()) {
+            outdated.insert(reference);
+        }
+    }
+    let presences = tables.iter().map(|table| match table {
+        None => Presence::Unknown,
+        Some(images) if images.iter().any(|image| outdated.contains(&image.reference)) => {
+            // The import replaces all of these, so later archives with one of the names must follow.
+            outdated.extend(images.iter().map(|image| &image.reference));
+            Presence::Missing
+        }
+        Some(_) => Presence::Imported,
+    });
+    presences.collect()
 }
 
 /// Imports a bundle's images into this node's container runtime, and returns the number of archives.

@@ -3,6 +3,7 @@
 pub mod error;
 mod images;
 pub mod layout;
+pub mod offer;
 mod parts;
 
 use std::ops::Range;
@@ -33,6 +34,11 @@ use crate::{Context, Event};
 
 /// The paths of Kubewright in a bundle, under both of its names.
 pub const ITSELF: [&str; 2] = ["usr/bin/kubewright", "usr/bin/kubeadm"];
+
+/// The path of the kubelet in a bundle.
+pub const KUBELET: &str = "usr/bin/kubelet";
+/// The parts of a bundle that replace files on a node: binaries and units. `/etc` belongs to the administrator.
+const REPLACED: [&str; 2] = ["usr/", "opt/"];
 
 /// Which bundle to accept. A bundle's own checksums only show that it is undamaged, and only its digest shows where it
 /// came from.
@@ -240,8 +246,7 @@ impl Package {
     pub fn is_there(&self, host: &dyn Observe, entry: &Entry) -> Result<bool, PrepareError> {
         let Some(path) = self.place(entry) else { return Ok(true) };
         if self.is_large_binary(entry) && host.info(&path)?.is_some_and(|info| info.kind == FileKind::File) {
-            // One more byte shows a longer file.
-            return Ok(read_in_parts(host, &path, 0..entry.size + 1, |_, _| Ok(()))?.matches(entry));
+            return Ok(has_content(host, &path, entry)?);
         }
         let Some(found) = host.read(&path)? else { return Ok(false) };
         Ok(if self.changes(entry) { self.read(host, entry)? == found } else { entry.is(&found) })
@@ -325,10 +330,7 @@ impl Package {
 
     /// Whether a file is Kubewright, rather than an upstream kubeadm in a custom bundle.
     pub fn is_itself(&self, entry: &Entry) -> bool {
-        let inner = |entry: &Entry| entry.path.strip_prefix(ROOT).map(str::to_owned);
-        let is_named = inner(entry).is_some_and(|path| ITSELF.contains(&path.as_str()));
-        let mut files = self.verified.manifest.files.iter();
-        is_named && files.any(|file| inner(file).as_deref() == Some(ITSELF[0]) && file.sha256 == entry.sha256)
+        is_itself(&self.verified.manifest, entry)
     }
 
     /// The release of a Kubewright binary in the bundle; `None` if it has no mark.
@@ -347,16 +349,48 @@ impl Package {
 
     /// The images of an archive, if its first bytes name them.
     fn images_in(&self, host: &dyn Observe, archive: &Entry) -> Option<Vec<ArchivedImage>> {
-        let place = range_of(&self.path, &self.verified, archive).ok()?.start;
-        let length = usize::try_from(archive.size).ok()?.min(IMAGE_TABLE_BYTES);
-        archived_images(&host.read_part(&self.path, place, length).ok()?)
+        images_in(host, &self.path, &self.verified, archive)
     }
 
     /// The images that nodes need, and those that only conformance tests run.
     fn all_images(&self) -> impl Iterator<Item = &Entry> {
-        let is_archive = |entry: &&Entry| entry.path.starts_with(CONFORMANCE) && entry.path.ends_with(".tar");
-        self.images().chain(self.verified.manifest.files.iter().filter(is_archive))
+        self.images().chain(self.verified.manifest.files.iter().filter(|entry| is_image_of_tests(entry)))
     }
+}
+
+fn is_image_of_tests(entry: &Entry) -> bool {
+    entry.path.starts_with(CONFORMANCE) && entry.path.ends_with(".tar")
+}
+
+fn images_in(
+    host: &dyn Observe,
+    path: &Path,
+    verified: &Verified,
+    archive: &Entry,
+) -> Option<Vec<ArchivedImage>> {
+    let place = range_of(path, verified, archive).ok()?.start;
+    let length = usize::try_from(archive.size).ok()?.min(IMAGE_TABLE_BYTES);
+    archived_images(&host.read_part(path, place, length).ok()?)
+}
+
+fn is_itself(manifest: &Manifest, entry: &Entry) -> bool {
+    let is_named =
+        |entry: &Entry, names: &[&str]| entry.path.strip_prefix(ROOT).is_some_and(|it| names.contains(&it));
+    is_named(entry, &ITSELF)
+        && manifest.files.iter().any(|file| is_named(file, &ITSELF[..1]) && file.sha256 == entry.sha256)
+}
+
+/// Whether an upgrade installs this file. Kubewright itself stays, because the user has chosen its version.
+pub(crate) fn is_upgraded(manifest: &Manifest, entry: &Entry) -> bool {
+    let is_replaced = |inner: &str| REPLACED.iter().any(|prefix| inner.starts_with(prefix));
+    entry.path.strip_prefix(ROOT).is_some_and(is_replaced) && !is_itself(manifest, entry)
+}
+
+/// Whether a regular file has the content of an entry.
+fn has_content(host: &dyn Observe, path: &Path, entry: &Entry) -> Result<bool, HostError> {
+    let has_size =
+        host.info(path)?.is_some_and(|info| info.kind == FileKind::File && info.size == entry.size);
+    Ok(has_size && read_in_parts(host, path, 0..entry.size, |_, _| Ok(()))?.matches(entry))
 }
 
 /// Returns the major and minor version, or `None` if the version is invalid and so matches nothing.

@@ -5,8 +5,9 @@ use bundle::{Entry, IMAGES, Manifest, ROOT};
 use cri::{Limits, Runtime};
 use host::Observe;
 use kubeadm::Context;
-use kubeadm::actions::bundled::ITSELF;
 use kubeadm::actions::bundled::layout::Layout;
+use kubeadm::actions::bundled::offer::is_of_control_plane;
+use kubeadm::actions::bundled::{ITSELF, KUBELET};
 use kubeadm::actions::node::known_runtime::KnownRuntime;
 use kubeadm::network::BUNDLED_MANIFESTS;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
@@ -18,7 +19,6 @@ use crate::node::NodeError;
 
 /// The bundle directories with programs and units. `/etc` is left out because it belongs to the administrator.
 const PROGRAMS: [&str; 5] = ["opt/", "usr/bin/", "usr/lib/", "usr/local/", "usr/sbin/"];
-const KUBELET: &str = "usr/bin/kubelet";
 
 /// The parts of a bundle that matter to a running node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +38,14 @@ impl From<Manifest> for BundleContents {
         let mut files = manifest.files;
         files.retain(|it| it.path.starts_with(IMAGES) || it.path.strip_prefix(ROOT).is_some_and(is_program));
         Self { version: manifest.kubernetes_version, architecture: manifest.architecture, files }
+    }
+}
+
+impl BundleContents {
+    /// The parts that a node with or without a control plane has.
+    pub fn for_node(mut self, has_control_plane: bool) -> Self {
+        self.files.retain(|entry| has_control_plane || !is_of_control_plane(entry));
+        self
     }
 }
 

@@ -1,8 +1,9 @@
 //! The requests about a node's own settings in a cluster file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use kubeadm::actions::bundled::offer::Offer;
 use serde::{Deserialize, Serialize};
 
 use super::arguments::{FormerArguments, follow_labels, set_arguments};
@@ -39,6 +40,20 @@ impl Request for CompareBundle {
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         Ok(compare_prepared(agent.context, &self.0).await?)
+    }
+}
+
+/// Asks which files of a bundle the host lacks. The answer has their paths in the bundle.
+#[derive(Serialize, Deserialize)]
+pub struct OfferBundle(pub Offer);
+
+impl Request for OfferBundle {
+    type Answer = BTreeSet<String>;
+    const NAME: &str = "offerBundle";
+    const DOING: &str = "comparing the host with the bundle";
+
+    async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
+        Ok(self.0.lacking(agent.context.host).await?)
     }
 }
 

@@ -206,6 +206,7 @@ impl Cluster {
                 let pods = node.settings.first().and_then(Value::as_u64).unwrap_or(110);
                 json!({ "allocatable": { "pods": pods * 1000 }, "requested": { "pods": u64::from(RUNNING_PODS) * 1000 } })
             }
+            "offerBundle" => json!([]),
             "function/allTargets" => json!({}),
             "function/listUnchecked" => json!(self.unchecked),
             "function/probe" => json!({ "Dns": "Works" }),
