@@ -90,6 +90,8 @@ pub struct Executor<'a> {
     pub(crate) beginning: Beginning,
     /// When the kubelet was started last.
     pub(crate) kubelet_started: Timestamp,
+    /// Whether the kubelet of the new release has started the static Pods already, so that they need not restart for it.
+    pub(crate) is_handed_over: bool,
     /// The turn, which keeps other nodes from joining etcd while it is held.
     pub(crate) turn: Option<Turn>,
     permit: Option<Permit>,
@@ -106,6 +108,7 @@ impl<'a> Executor<'a> {
             cri_socket,
             beginning: Beginning::Anew,
             kubelet_started: context.clock.now(),
+            is_handed_over: false,
             turn: None,
             permit: None,
             disruption: None,

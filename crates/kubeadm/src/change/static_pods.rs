@@ -14,6 +14,7 @@ use host::{Explain, Host, Observe};
 
 use crate::Context;
 use crate::Difference;
+use crate::actions::bundled::Bundled;
 use crate::actions::certificates::kept_pairs;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::disruption::{Disruption, Outage};
@@ -22,6 +23,7 @@ use crate::actions::components::witness::Witness;
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::member_host::EtcdMemberHost;
 use crate::actions::etcd::take::{Form, take};
+use crate::actions::kubelet::former_kubelet::{FormerKubelet, wait_for_exit};
 use crate::actions::kubelet::service;
 use crate::certs::renew_of;
 use crate::context::WithoutProgress;
@@ -51,6 +53,8 @@ pub struct StaticPods {
     pub cluster: ClusterConfiguration,
     /// The losses that the user has accepted by name.
     pub accepted: Vec<Loss>,
+    /// A kubelet of the new release that may start the new Pods, because the node is drained.
+    pub kubelet: Option<(Bundled, FormerKubelet)>,
 }
 
 impl StaticPods {
@@ -98,12 +102,13 @@ impl Replacement<'_> {
 }
 
 /// Replaces the manifests that differ. If the new Pods do not become healthy, restores the old ones.
+/// Returns whether the new kubelet has started them.
 pub(super) async fn perform(
     context: Context<'_>,
     permit: &Permit,
     wanted: &StaticPods,
     api: &mut ApiAccess,
-) -> Result<(), ChangeError> {
+) -> Result<bool, ChangeError> {
     let replacements = replacements(context, wanted)?;
     for (component, new) in &wanted.manifests {
         let is_skipped = context.does(Difference::ChecksBeforeUpgrade)
@@ -115,7 +120,7 @@ pub(super) async fn perform(
     let Some(outage) = wanted.outage(context)? else {
         forget_pairs(context.host, wanted);
         wanted.site.wait(context, api).await?;
-        return wanted.site.wait_for_connections(context, api).await;
+        return wanted.site.wait_for_connections(context, api).await.map(|()| false);
     };
     // DIFFERS: etcd members stop one at a time, however many nodes are upgraded at once. With kubeadm, two of three can stop
     // together, and all writes fail.
@@ -131,12 +136,12 @@ async fn replace(
     wanted: &StaticPods,
     api: &mut ApiAccess,
     replacements: Vec<Replacement<'_>>,
-) -> Result<(), ChangeError> {
+) -> Result<bool, ChangeError> {
     let (host, site) = (context.host, &wanted.site);
     let tell = |notice: UpgradeNotice| context.tell(Notice::from(notice).into());
     let begun = if replacements.is_empty() {
         // A killed run may have installed the new manifests a moment ago, so still wait for the Pods.
-        site.wait(context, api).await
+        site.wait(context, api).await.map(|()| false)
     } else {
         if let Err(e) = prepare(context, wanted, api, &replacements).await {
             forget_pairs(host, wanted);
@@ -148,29 +153,36 @@ async fn replace(
         } else {
             Witness::default()
         };
-        match site.put(context, disruption, api, &new).await {
-            Ok(()) => before.confirm(host, api, site.limit).await,
+        match put(context, disruption, wanted, api, &new).await {
+            Ok(has_new_kubelet) => before.confirm(host, api, site.limit).await.map(|()| has_new_kubelet),
             failed => failed,
         }
     };
     let begun = match begun {
-        Ok(()) => site.wait_for_connections(context, api).await,
+        Ok(has_new_kubelet) => site.wait_for_connections(context, api).await.map(|()| has_new_kubelet),
         failed => failed,
     };
-    let Err(mut failure) = begun else {
-        kept_pairs::forget(host, &wanted.backup)?;
-        replacements.iter().for_each(|it| tell(UpgradeNotice::ComponentUpgraded(it.component)));
-        return Ok(());
+    let mut failure = match begun {
+        Ok(has_new_kubelet) => {
+            kept_pairs::forget(host, &wanted.backup)?;
+            replacements.iter().for_each(|it| tell(UpgradeNotice::ComponentUpgraded(it.component)));
+            return Ok(has_new_kubelet);
+        }
+        Err(failure) => failure,
     };
     if site.replaced(host, &wanted.backup)?.is_empty() {
         forget_pairs(host, wanted);
+        wanted.kubelet.iter().try_for_each(|(_, former)| former.restore(host).map(drop))?;
         return Err(failure);
     }
     if let ChangeError::ComponentsUnhealthy { failures } = &mut failure {
         // Collect the logs of the new components now, because the rollback removes their containers.
         failures.extend(evidence::gather(host, COMPONENTS_UNHEALTHY));
     }
-    let back = match site.put_back(context, disruption, api, &wanted.backup).await {
+    let back = match site
+        .put_back(context, disruption, api, (&wanted.backup, &wanted.cluster.kubernetes_version))
+        .await
+    {
         Ok(()) => kept_pairs::forget(host, &wanted.backup).map_err(ChangeError::from),
         failed => failed,
     };
@@ -180,6 +192,31 @@ async fn replace(
         snapshot: host.info(&snapshot)?.map(|_| snapshot),
         remaining: back.err().map(|e| host::Diagnostic::of(&e).one_line()),
     })
+}
+
+/// Puts the manifests in place, with the new kubelet if all static Pods restart anyway. Returns whether that kubelet runs them.
+async fn put(
+    context: Context<'_>,
+    disruption: &Disruption,
+    wanted: &StaticPods,
+    api: &ApiAccess,
+    manifests: &[Manifest<'_>],
+) -> Result<bool, ChangeError> {
+    let (host, site) = (context.host, &wanted.site);
+    let components = site.components(host)?;
+    let put = site.put(context, disruption, api, manifests);
+    let Some((new, former)) = wanted.kubelet.as_ref().filter(|_| manifests.len() == components.len()) else {
+        return put.await.map(|()| false);
+    };
+    if !former.replace(host, new)? {
+        return put.await.map(|()| false);
+    }
+    tokio::select! {
+        done = put => return done.map(|()| true),
+        () = wait_for_exit(host) => {}
+    }
+    former.restore(host)?;
+    site.put(context, disruption, api, manifests).await.map(|()| false)
 }
 
 /// Makes all backups, renews certificates, and checks that the runtime and the kubelet work. Running components are not

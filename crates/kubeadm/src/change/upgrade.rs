@@ -43,7 +43,9 @@ impl Act for UpgradeChange {
         let context = run.progress.context;
         match self {
             Self::StaticPods(pods) => {
-                static_pods::perform(context, &run.permit()?.clone(), pods, &mut run.api).await
+                run.is_handed_over =
+                    static_pods::perform(context, &run.permit()?.clone(), pods, &mut run.api).await?;
+                Ok(())
             }
             Self::Note(notes) => Ok(notes.save(context)?),
             Self::KubeletNote(note) => {

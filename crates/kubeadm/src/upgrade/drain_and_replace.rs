@@ -30,6 +30,7 @@ use crate::actions::components::disruption::Outage;
 use crate::actions::components::static_pod_host::StaticPodHost;
 use crate::actions::host::change::HostChange;
 use crate::actions::kubelet::change::KubeletChange;
+use crate::actions::kubelet::former_kubelet::FormerKubelet;
 use crate::actions::kubelet::service;
 use crate::actions::node::change::NodeChange;
 use crate::actions::node::drain::{Drain, Losses};
@@ -99,18 +100,29 @@ pub(super) struct Around {
     pub download: Option<Step<Change>>,
     /// The drain, which runs before the kubelet is changed.
     pub drain: Option<Step<Change>>,
+    /// The new kubelet, if it comes together with the new control plane.
+    pub kubelet: Option<(Bundled, FormerKubelet)>,
     /// The steps at the end of the upgrade.
     pub after: Vec<Step<Change>>,
 }
 
-/// Plans the optional steps. `limit` is the timeout for the kubelet's health check, and `pods` is this node's control plane.
+/// This node's control plane.
+pub(super) struct ControlPlaneHost<'a> {
+    pub pods: StaticPodHost,
+    /// The version that it gets.
+    pub version: &'a str,
+    /// Whether the node has no other Pods that a new kubelet would restart.
+    pub is_drained: bool,
+}
+
+/// Plans the optional steps. `limit` is the timeout for the kubelet's health check.
 /// `resumed` is the record of the interrupted run that this one continues.
 pub(super) async fn plan(
     context: Context<'_>,
     drain: Option<(Losses, Duration)>,
     source: Option<Programs<'_>>,
     limit: Duration,
-    pods: Option<StaticPodHost>,
+    control_plane: Option<ControlPlaneHost<'_>>,
     resumed: Option<&Fold>,
 ) -> Result<Around, UpgradeError> {
     let step = |name: &str, changes| Step { id: format!("{PHASE}/{name}"), phase: PHASE, changes };
@@ -146,9 +158,18 @@ pub(super) async fn plan(
         }
         (source, _) => source.is_some(),
     };
-    if let Some(pods) =
-        pods.filter(|_| (is_replaced && changes_release()) || resumed.is_some_and(owes_hand_over))
-    {
+    let former = control_plane
+        .as_ref()
+        .map(|it| FormerKubelet::locate(context.host, it.version))
+        .transpose()?
+        .flatten();
+    let is_former_kept = former.as_ref().map_or(Ok(false), |former| former.is_kept(context.host))?;
+    let mut kubelet = None;
+    if let Some(ControlPlaneHost { pods, is_drained, .. }) = control_plane.filter(|_| {
+        (is_replaced && changes_release()) || is_former_kept || resumed.is_some_and(owes_hand_over)
+    }) {
+        kubelet =
+            after.first().filter(|_| is_drained).and_then(|it| new_kubelet(&it.changes)).zip(former.clone());
         let starts_kubelet =
             |it: &Change| matches!(it, Change::Kubelet(KubeletChange::Service(ServiceAction::Start)));
         if let Some(Step { changes, .. }) = after.first_mut()
@@ -159,8 +180,10 @@ pub(super) async fn plan(
         // The new kubelet stops every static Pod. The etcd for events has a check of its own, which the user can override.
         let outage = Outage::of(&Component::ALL).with_overrides(EtcdOverrides::default());
         after.insert(0, step("turn", vec![Change::Component(ComponentChange::BeginDisruption(outage))]));
-        let changes =
-            [ComponentChange::HandOver(pods), ComponentChange::EndDisruption].map(Change::Component).into();
+        let mut changes = Vec::from(
+            [ComponentChange::HandOver(pods), ComponentChange::EndDisruption].map(Change::Component),
+        );
+        changes.extend(former.map(|former| Change::Host(HostChange::RemoveFile { path: former.copy })));
         after.push(Step { id: HAND_OVER.into(), phase: PHASE, changes });
     }
     // The package manager may wait for its lock longer than a turn lasts, and the running kubelet stays as it is meanwhile.
@@ -177,7 +200,18 @@ pub(super) async fn plan(
     if drain.is_some() {
         after.push(step("open", vec![Change::Node(NodeChange::Reopen { node })]));
     }
-    Ok(Around { download, drain, after })
+    Ok(Around { download, drain, kubelet, after })
+}
+
+/// The kubelet that these changes install, unless they first have to tell the package manager.
+fn new_kubelet(changes: &[Change]) -> Option<Bundled> {
+    let is_diverted = changes.iter().any(|change| matches!(change, Change::Host(HostChange::Divert { .. })));
+    changes.iter().filter(|_| !is_diverted).find_map(|change| match change {
+        Change::Host(HostChange::Bundled(it)) if it.entry.path.strip_prefix(ROOT) == Some(KUBELET) => {
+            Some(it.clone())
+        }
+        _ => None,
+    })
 }
 
 /// Whether an interrupted run has replaced the kubelet, but has not seen the control plane return. The release of the old kubelet
@@ -321,11 +355,24 @@ mod tests {
 
     /// The last steps of an upgrade to v1.37.1, on a node with a kubelet of the version `installed`.
     fn steps(installed: &str, has_control_plane: bool, resumed: Option<&Fold>) -> Vec<String> {
+        names(&around(FakeHost::ready(), installed, has_control_plane.then_some(false), resumed))
+    }
+
+    fn names(around: &Around) -> Vec<String> {
+        around.after.iter().map(|step| step.id.replace("kubelet-config/", "")).collect()
+    }
+
+    /// `is_drained` is `None` for a worker node.
+    fn around(
+        mut machine: FakeHost,
+        installed: &str,
+        is_drained: Option<bool>,
+        resumed: Option<&Fold>,
+    ) -> Around {
         let source = bundle::Source::Text("v1.37.1".into());
         let kubelet = bundle::Content { path: KUBELET.into(), mode: 0o755, source };
         let mut bytes = Vec::new();
         bundle::write(&mut bytes, "v1.37.1", architecture(), &[kubelet]).unwrap();
-        let mut machine = FakeHost::ready();
         machine.file("/node.bundle", bytes).file("/usr/bin/kubelet", installed);
         machine.says("KubeletVersion", output(true, &format!("Kubernetes {installed}")));
         let care =
@@ -333,10 +380,33 @@ mod tests {
         let testbed = Testbed::new(machine);
         let (around, _) = testbed.run(async |context| {
             let (package, limit) = (care.open(context, "v1.37.1").unwrap(), Duration::from_secs(1));
-            let pods = has_control_plane.then(|| StaticPodHost::observe(context.host, limit));
-            plan(context, None, package.as_ref().map(Programs::Bundle), limit, pods, resumed).await.unwrap()
+            let pods = StaticPodHost::observe(context.host, limit);
+            let control_plane =
+                is_drained.map(|is_drained| ControlPlaneHost { pods, version: "v1.37.1", is_drained });
+            plan(context, None, package.as_ref().map(Programs::Bundle), limit, control_plane, resumed)
+                .await
+                .unwrap()
         });
-        around.after.iter().map(|step| step.id.replace("kubelet-config/", "")).collect()
+        around
+    }
+
+    #[test]
+    fn only_a_drained_node_gets_a_kubelet_of_another_release_with_its_control_plane() {
+        let is_early =
+            |installed, is_drained| around(FakeHost::ready(), installed, is_drained, None).kubelet.is_some();
+        assert!(is_early("v1.36.3", Some(true)));
+        assert!(
+            !is_early("v1.36.3", Some(false))
+                && !is_early("v1.36.3", None)
+                && !is_early("v1.37.0", Some(true))
+        );
+    }
+
+    #[test]
+    fn a_kubelet_that_a_killed_run_has_installed_early_still_gets_its_hand_over() {
+        let mut machine = FakeHost::ready();
+        machine.file("/usr/bin/kubelet.before-v1.37.1", "v1.36.3");
+        assert_eq!(names(&around(machine, "v1.37.1", Some(true), None)), ["turn", "control-plane"]);
     }
 
     #[test]

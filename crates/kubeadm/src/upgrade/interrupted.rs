@@ -241,7 +241,7 @@ async fn undo(context: Context<'_>, permit: &Permit) -> Result<Settled, SettleEr
         if let Some(certificates) = fold.intent.get(CERTIFICATES) {
             kept_pairs::mend(host, Path::new(certificates), &kept)?;
         }
-        site.put_back(context, &Disruption::exempt(permit)?, &api, &kept).await?;
+        site.put_back(context, &Disruption::exempt(permit)?, &api, (&kept, &version)).await?;
         kept_pairs::forget(host, &kept)?;
     }
     // The kubelet may not start with the new configuration.

@@ -6,7 +6,7 @@ use cluster::artifacts::kubelet::TaintedBy;
 use cluster::artifacts::patches::Patches;
 use host::Diagnostic;
 
-use super::drain_and_replace::{self, Programs};
+use super::drain_and_replace::{self, ControlPlaneHost, Programs};
 
 use super::error::UpgradeError;
 use super::interrupted::{self, BACKUPS, CERTIFICATES, VERSION, WORDS};
@@ -26,6 +26,7 @@ use crate::actions::error::ChangeError;
 use crate::actions::etcd::disk;
 use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::actions::host::etcd_user;
+use crate::actions::node::drain;
 use crate::actions::unit;
 use crate::change::{Change, Run, foresee};
 use crate::config::remembered::Remembered;
@@ -136,7 +137,15 @@ impl<'a> Upgrade<'a> {
         let time = context.clock.now().strftime("%Y-%m-%d-%H-%M-%S").to_string();
         let limit = settings.timeouts.kubelet_health_check;
         let has_control_plane = this_node::has_control_plane(context.host);
-        let pods = has_control_plane.then(|| static_pod_host(config, settings));
+        let is_drained = has_control_plane
+            && request.care.drain.is_some()
+            && drain::is_drained(&self.client, &config.node_registration.name).await;
+        let version = &config.cluster.kubernetes_version;
+        let pods = has_control_plane.then(|| ControlPlaneHost {
+            pods: static_pod_host(config, settings),
+            version,
+            is_drained,
+        });
         let resumed = goes_on.then_some(&run.earlier);
         let programs = match (&self.package, request.care.packages) {
             (Some(package), _) => Some(Programs::Bundle(package)),

@@ -258,6 +258,7 @@ impl Inputs<'_> {
                 .into_iter()
                 .filter(|it| UpgradeCheck::against(*it).is_named_in(&settings.ignored))
                 .collect(),
+            kubelet: self.around.kubelet.clone(),
         };
         let begin =
             UpgradeNotice::UpgradingControlPlane { version, limit: settings.timeouts.upgrade_manifests };

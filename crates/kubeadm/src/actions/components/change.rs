@@ -76,6 +76,11 @@ impl Act for ComponentChange {
         match self {
             Self::PullImages(pull) => images::perform(pull, context.reporter).await,
             Self::Trial(wanted) => trial::perform(host, wanted, context.reporter).await,
+            Self::BeginDisruption(_) | Self::RelieveApiServer(_) | Self::HandOver(_)
+                if run.is_handed_over =>
+            {
+                Ok(())
+            }
             Self::BeginDisruption(outage) => {
                 run.disruption = Some(Disruption::begin(context, run.permit()?, outage).await?);
                 Ok(())

@@ -22,9 +22,10 @@ use tokio::time::timeout;
 
 use super::disruption::{Disruption, Outage};
 use super::stopping::{Removal, containers};
-use super::{api_connection, api_service, crashes, health};
+use super::{api_connection, api_service, crashes, health, leader_leases};
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::error::ChangeError;
+use crate::actions::kubelet::former_kubelet::FormerKubelet;
 use crate::actions::kubelet::service;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::manifest;
@@ -105,13 +106,13 @@ impl StaticPodHost {
     /// healthy.
     ///
     /// An etcd of a newer minor version is kept if it has become healthy: older versions refuse to run in a cluster that it
-    /// has led, and API servers work with either.
+    /// has led, and API servers work with either. If the upgrade to `version` has replaced the kubelet too, the former one returns.
     pub(crate) async fn put_back(
         &self,
         context: Context<'_>,
         disruption: &Disruption,
         api: &ApiAccess,
-        kept: &Path,
+        (kept, version): (&Path, &str),
     ) -> Result<(), ChangeError> {
         let host = context.host;
         let newer_etcd = self.newer_etcd(host, kept)?;
@@ -125,6 +126,11 @@ impl StaticPodHost {
         for component in components.iter().map(|component| component.name()) {
             host.replace_file(&kept.join(format!("{component}.yaml")), &self.manifest(component))?;
         }
+        if let Some(kubelet) = FormerKubelet::locate(host, version)?
+            && kubelet.restore(host)?
+        {
+            components = self.components(host)?;
+        }
         let begun = match components.as_slice() {
             // A killed run may have restored the manifests, but not finished waiting.
             [] => self.wait(context, api).await,
@@ -137,6 +143,13 @@ impl StaticPodHost {
             }
             _ => begun,
         }
+    }
+
+    /// The components that have a manifest here.
+    pub(crate) fn components(&self, host: &dyn Observe) -> Result<Vec<Component>, ChangeError> {
+        let found =
+            Component::ALL.map(|it| host.info(&self.manifest(it.name())).map(|info| info.map(|_| it)));
+        Ok(found.into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?)
     }
 
     /// The components whose current manifest differs from the backup.

@@ -2,6 +2,7 @@
 
 pub mod change;
 pub mod fields;
+pub mod former_kubelet;
 pub(crate) mod kubelet_credential;
 pub mod kubelet_pair;
 pub mod new_settings;

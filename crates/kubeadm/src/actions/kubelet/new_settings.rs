@@ -78,7 +78,7 @@ async fn roll_back(context: Context<'_>, settings: &NewSettings) -> Result<(), C
     Err(ChangeError::KubeletSettings { reason })
 }
 
-fn has_ended(host: &dyn Observe) -> bool {
+pub(super) fn has_ended(host: &dyn Observe) -> bool {
     if let Some(is_running) = windows_kubelet::is_running(host) {
         return !is_running;
     }

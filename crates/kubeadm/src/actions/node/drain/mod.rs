@@ -142,9 +142,13 @@ pub async fn perform(context: Context<'_>, client: &Client, wanted: &Drain) -> R
 
 /// Whether the drain is part of an operation for which a `cluster` command has drained the node. If that is unknown, it is not.
 async fn is_drained_for(client: &Client, wanted: &Drain) -> bool {
-    let Ok(path) = node_path(&wanted.node) else { return false };
-    wanted.reason.is_some_and(|reason| reason != TEMPORARY)
-        && client.get(&path).await.is_ok_and(|node| closed_for(&node) == Some(DRAINED))
+    wanted.reason.is_some_and(|reason| reason != TEMPORARY) && is_drained(client, &wanted.node).await
+}
+
+/// Whether a `cluster` command is known to have drained the node.
+pub(crate) async fn is_drained(client: &Client, node: &str) -> bool {
+    let Ok(path) = node_path(node) else { return false };
+    client.get(&path).await.is_ok_and(|node| closed_for(&node) == Some(DRAINED))
 }
 
 /// The error of a drain that has ended as [`DrainState::Uncordoned`].
