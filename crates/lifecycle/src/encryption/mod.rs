@@ -3,7 +3,7 @@
 //! Each of these is the same change, from the keys that the cluster has to one other key, in the steps of [`Step`]. A step ends when
 //! every API server reports the hash of its file. The cluster keeps the plan, so [`resume`] on any control-plane node does what is due
 //! there. To change a whole cluster, call [`begin`] on one node, then [`resume`] on the nodes that [`EncryptionOutcome::Awaited`] names, until
-//! none is named.
+//! none is named. In each step, the last of these nodes waits for the API servers of all.
 
 mod abort;
 mod begin;

@@ -4,6 +4,8 @@
 //! is derived from a file that is on every control-plane node but not in etcd. The plan is not a Secret, because an API
 //! server that lacks a key must still be able to read it.
 
+use std::collections::BTreeSet;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::artifacts::object::KUBE_SYSTEM;
@@ -91,6 +93,9 @@ pub(super) struct Plan {
     pub step: Step,
     /// The node that is restarting its API server, or did so last.
     pub restarting: Option<String>,
+    /// The nodes that have written the file of this step, which their API servers may have yet to load.
+    #[serde(default)]
+    pub written: BTreeSet<String>,
     /// The keyring before the change.
     before: String,
     /// The file of each step.
@@ -125,6 +130,7 @@ impl Plan {
             wanted,
             step: Step::Read,
             restarting: unfinished.and_then(|plan| plan.restarting.clone()),
+            written: BTreeSet::new(),
             before: text(before)?,
             files: [text(&reading)?, text(&writing)?, text(&alone)?],
             replaced: unfinished.map(|plan| plan.hashes().collect()).unwrap_or_default(),
@@ -187,6 +193,11 @@ impl Plan {
         let sealed = stored["data"][ENTRY].as_str().unwrap_or_default();
         let plan = Self::open(sealed, &key).ok_or(EncryptionError::Sealed { key_file })?;
         Ok(Some(Self { version: Some(stored["metadata"]["resourceVersion"].clone()), ..plan }))
+    }
+
+    /// Whether the cluster still has this plan, unchanged.
+    pub async fn is_current(&self, site: &Site<'_>) -> Result<bool, EncryptionError> {
+        Ok(Self::load(site).await?.is_some_and(|stored| stored.version == self.version))
     }
 
     fn open(sealed: &str, key: &CertificateKey) -> Option<Self> {

@@ -73,7 +73,7 @@ pub(super) async fn carry_out(
     let (mut target, mut rewritten, mut announced) = (None, 0, None);
     let mut last_file = None;
     let mut waiting: Option<(Step, Vec<String>, Deadline<'_>)> = None;
-    while let Some(plan) = Plan::load(site).await? {
+    while let Some(mut plan) = Plan::load(site).await? {
         let step = plan.step;
         let keyring = |step| plan.keyring(step).map_err(|fault| site.unusable(fault));
         let (now, last) = (keyring(step)?, keyring(Step::Drop)?);
@@ -85,10 +85,19 @@ pub(super) async fn carry_out(
         let nodes = match take_step(site, permit, &plan, &now).await? {
             StepResult::PlanChanged => continue,
             StepResult::After(node) => vec![node],
-            StepResult::Here => {
-                let wanted = hash(plan.file());
-                survey(site).await?.into_iter().filter(|it| !it.has(&wanted)).map(|it| it.name).collect()
+            StepResult::Here if !plan.written.contains(&site.node) => {
+                // An API server could not start again with a KMS that it rejects, so one tries it before the others get it.
+                if step == Step::Read && last.writer.is_kms() && plan.written.is_empty() {
+                    wait_until_loaded(site, &plan).await?;
+                }
+                plan.written.insert(site.node.clone());
+                plan.store(site).await?;
+                continue;
             }
+            StepResult::Here => match nodes_behind(site, &plan).await? {
+                Some(nodes) => nodes,
+                None => continue,
+            },
         };
         if nodes.is_empty() {
             rewritten += end_step(site, permit, plan, (&now, &last)).await?;
@@ -116,7 +125,7 @@ pub(super) async fn carry_out(
 
 /// The result of attempting a step on this node.
 enum StepResult {
-    /// The API server has loaded the file.
+    /// The node has the file.
     Here,
     /// The API server has to restart, but must wait for the named node.
     After(String),
@@ -181,8 +190,38 @@ async fn take_step(
         // Before the restart, the API server may have been unable to read the Secret.
         forget_uploaded(site).await?;
     }
-    wait_until_loaded(site, plan).await?;
     Ok(StepResult::Here)
+}
+
+/// The other nodes on which the command has to run in this step. Once all have the file, this one waits for their API servers,
+/// which so share the minute until they read it. `None` if another node has changed the plan meanwhile.
+async fn nodes_behind(site: &Site<'_>, plan: &Plan) -> Result<Option<Vec<String>>, EncryptionError> {
+    let wanted = hash(plan.file());
+    let (deadline, mut announced) = (Deadline::after(site.limit), None);
+    loop {
+        let mut behind = survey(site).await?;
+        behind.retain(|server| !server.has(&wanted) && server.name != site.node);
+        let (loading, others): (Vec<_>, Vec<_>) = behind.into_iter().partition(|server| {
+            plan.written.contains(&server.name) && server.report.is_ok() && !deadline.passed()
+        });
+        let names = |servers: Vec<Server>| Vec::from_iter(servers.into_iter().map(|server| server.name));
+        if !plan.is_current(site).await? {
+            return Ok(None);
+        }
+        if !others.is_empty() {
+            return Ok(Some(names(others)));
+        }
+        if loading.is_empty() {
+            return wait_until_loaded(site, plan).await.map(|()| Some(Vec::new()));
+        }
+        let loading = names(loading).join(", ");
+        if announced.as_ref() != Some(&loading) {
+            site.context
+                .say(format!("Waiting for the API servers of {loading}, which read the keys once a minute."));
+            announced = Some(loading);
+        }
+        sleep(SERVER_POLL_INTERVAL).await;
+    }
 }
 
 /// Deletes the `upload-certs` Secret. A node that joined with the keys of an earlier step would write values that the
@@ -292,6 +331,7 @@ async fn end_step(
         }
         Step::Drop => return finish(site, permit, &plan, last).await.map(|()| 0),
     }
+    plan.written.clear();
     plan.store(site).await?;
     Ok(rewritten)
 }
