@@ -30,7 +30,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use output::print_as_is;
-pub use output::{lost, prepare_for_secret, print, print_error};
+pub use output::{has_been_silent, lost, prepare_for_secret, print, print_error};
 pub use progress::Progress;
 use waits::Waits;
 

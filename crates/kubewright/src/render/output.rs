@@ -5,7 +5,8 @@
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
 
 use console::{Term, truncate_str};
 use host::os_text::os_text;
@@ -16,6 +17,16 @@ use kubeadm::{CalledAs, Difference};
 static LOST: OnceLock<io::Error> = OnceLock::new();
 /// The lines on standard error that are replaced as work advances. All other output appears above them.
 static STATUS: OnceLock<ProgressBar> = OnceLock::new();
+/// When something was last written.
+static LAST_WRITE: Mutex<Option<Instant>> = Mutex::new(None);
+/// After this time without output, people wonder whether a run hangs.
+const LONGEST_SILENCE: Duration = Duration::from_secs(8);
+
+/// Whether a long run should say that it still works.
+pub fn has_been_silent() -> bool {
+    LAST_WRITE.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(Instant::now).elapsed()
+        >= LONGEST_SILENCE
+}
 
 /// Writes to standard output. An operation matters more than its messages, so it continues if the write fails. The program
 /// checks [`lost`] before it exits.
@@ -104,6 +115,9 @@ pub fn lost() -> Option<&'static io::Error> {
 }
 
 fn write(stream: &mut impl Write, text: &str) -> io::Result<()> {
+    if !text.is_empty() {
+        *LAST_WRITE.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
     let mut write = || stream.write_all(text.as_bytes()).and_then(|()| stream.flush());
     match STATUS.get() {
         Some(status) => status.suspend(write),

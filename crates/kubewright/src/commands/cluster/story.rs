@@ -84,17 +84,7 @@ impl Story {
     pub(super) fn follow<T>(&self, work: impl FnOnce() -> T) -> T {
         let Self::Lines { lines, .. } = self else { return work() };
         render::print("\n");
-        let (end, ended) = mpsc::channel::<()>();
-        thread::scope(|scope| {
-            scope.spawn(move || {
-                while ended.recv_timeout(SCREEN_REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                    lines.tick();
-                }
-            });
-            let result = work();
-            drop(end);
-            result
-        })
+        with_ticks(|| lines.tick(), work)
     }
 
     /// Reports an event of a host.
@@ -139,6 +129,32 @@ impl Story {
         came_to["changed"] = json!(changed);
         came_to
     }
+}
+
+/// Runs `work`, and calls `tick` once a second meanwhile.
+fn with_ticks<T>(tick: impl Fn() + Send, work: impl FnOnce() -> T) -> T {
+    let (end, ended) = mpsc::channel::<()>();
+    thread::scope(|scope| {
+        scope.spawn(move || {
+            while ended.recv_timeout(SCREEN_REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                tick();
+            }
+        });
+        let result = work();
+        drop(end);
+        result
+    })
+}
+
+/// Like [`Story::follow`], for a run that has no plan: it only breaks long silences.
+pub(super) fn follow<T>(output: Output, work: impl FnOnce() -> T) -> T {
+    let begin = Instant::now();
+    let tick = || {
+        if output == Output::Text && render::has_been_silent() {
+            render::print(&format!("still running, after {} s\n", begin.elapsed().as_secs()));
+        }
+    };
+    with_ticks(tick, work)
 }
 
 impl From<FailedRun> for Failure {
