@@ -16,6 +16,8 @@ use crate::FleetError;
 use crate::connection::hosts::Fleet;
 use crate::connection::{Connection, Site, interrupt};
 
+/// Rounds follow each other quickly at first, because most Pods leave at once. Later ones wait for a budget or a long shutdown.
+const FIRST_ROUND_INTERVAL: Duration = Duration::from_millis(250);
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// Most Pods leave within this time, so a shorter wait is not reported.
 const QUIET_TIME: Duration = Duration::from_secs(3);
@@ -92,7 +94,7 @@ impl Fleet<'_> {
                 );
                 (reported, reported_at) = (wait, Instant::now());
             }
-            thread::sleep(ROUND_INTERVAL);
+            thread::sleep((begin.elapsed() / 10).clamp(FIRST_ROUND_INTERVAL, ROUND_INTERVAL));
             member.confirm()?;
         }
     }
