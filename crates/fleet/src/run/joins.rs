@@ -5,6 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use cluster::api::schema::GoDuration;
+use host::parallel::in_parallel;
 use lifecycle::function_check::{Function, FunctionOutcome, FunctionReport, STEADY_TIMEOUT};
 use lifecycle::settings::requests::ListNodes;
 
@@ -26,6 +27,13 @@ pub struct Batches {
 }
 
 impl<'a> Run<'a> {
+    /// Joins the control-plane nodes one after the other, and meanwhile the worker nodes among these steps.
+    pub(super) fn join_side_by_side(&self, steps: &[&'a Step]) {
+        let (control_planes, workers) = self.by_role(steps);
+        let groups = [(Action::JoinControlPlane, control_planes), (Action::Join, workers)];
+        in_parallel(&groups, groups.len(), |(action, steps)| self.at_pace(*action, steps));
+    }
+
     /// Joins the worker nodes. With batches: some of them, until all of these work, then the next after a pause.
     pub(super) fn join_workers(&self, steps: &[&'a Step]) {
         let Some(Batches { size, pause }) = self.order.batches else {

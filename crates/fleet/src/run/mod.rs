@@ -136,7 +136,15 @@ impl Fleet<'_> {
             run.stop(order.plan.member.as_deref().unwrap_or_default(), error);
         }
         run.begin();
-        for (place, steps) in order.plan.steps_by_place() {
+        let mut places = order.plan.steps_by_place();
+        // Workers need only one API server. Batches wait for the gate, which needs all of them.
+        if order.batches.is_none()
+            && places.contains_key(&Action::JoinControlPlane)
+            && let Some(workers) = places.remove(&Action::Join)
+        {
+            places.entry(Action::JoinControlPlane).or_default().extend(workers);
+        }
+        for (place, steps) in places {
             run.run_steps(place, &steps);
         }
         run.require_awaited();
@@ -156,6 +164,7 @@ impl<'a> Run<'a> {
         }
         match action {
             Action::SwitchEndpoint => self.switch_endpoint(steps),
+            Action::JoinControlPlane => self.join_side_by_side(steps),
             Action::Join => self.join_workers(steps),
             _ => self.at_pace(action, steps),
         }
