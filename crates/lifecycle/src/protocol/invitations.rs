@@ -16,6 +16,7 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::upload_certs::KUBEADM_CERTS;
 use cluster::kube::{ApiError, Client, Connection, ObjectPath};
 use kubeadm::Context;
+use kubeadm::actions::cluster::cluster_info;
 use kubeadm::config::settings::Flags;
 use kubeadm::token::{Access, CreateRequest, Mode, TokenError, TokenId, TokenOutput, create, delete};
 use pki::CertificateKey;
@@ -95,6 +96,11 @@ impl Invitations {
             key: key.map(|key| key.expose_hex().to_string()),
         };
         self.made.push(invitation.clone());
+        let client = Client::open(context.host, &self.kubeconfig, &Connection::default()).await;
+        if let (Ok(client), Ok(token)) = (client, invitation.token.parse()) {
+            // If this fails, the host waits until the controller manager has signed.
+            let _ = cluster_info::sign_for(&client, &token).await;
+        }
         Ok(invitation)
     }
 

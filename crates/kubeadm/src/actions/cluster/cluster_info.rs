@@ -8,8 +8,8 @@ use std::path::Path;
 use cluster::api::token::BootstrapTokenString;
 use cluster::artifacts::cluster_info;
 use cluster::artifacts::kubeconfig::Kubeconfig;
-use cluster::artifacts::object::Object;
-use cluster::kube::{self, Client, Deadline};
+use cluster::artifacts::object::{KUBE_PUBLIC, Object};
+use cluster::kube::{self, ApiError, Client, Deadline, ObjectPath};
 use host::Observe;
 use serde_json::Value;
 
@@ -49,6 +49,14 @@ pub(crate) fn objects(
         sign(&mut information.document, tokens);
     }
     Ok(objects)
+}
+
+/// Signs the published cluster for a new token, so that its holder need not wait for the controller.
+pub async fn sign_for(client: &Client, token: &BootstrapTokenString) -> Result<(), ApiError> {
+    let path = ObjectPath::collection("v1", "ConfigMap", KUBE_PUBLIC)?.named(cluster_info::CLUSTER_INFO);
+    let mut information = client.get(&path).await?;
+    sign(&mut information, std::slice::from_ref(token));
+    client.replace(&information).await.map(drop)
 }
 
 /// Adds a signature for each token.

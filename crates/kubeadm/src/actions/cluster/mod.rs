@@ -3,7 +3,7 @@
 pub mod api;
 pub(crate) mod bootstrap_tokens;
 pub mod change;
-pub(crate) mod cluster_info;
+pub mod cluster_info;
 pub(crate) mod coredns;
 pub(crate) mod download_certs;
 pub(crate) mod first_leases;
