@@ -203,6 +203,10 @@ pub enum Difference {
     /// - kubewright: stops waiting when a component cannot start, and shows why
     /// - why: you need not wait for minutes
     StopsHopelessWaits,
+    /// - kubeadm: lets the first etcd member found a new cluster whenever it starts without data
+    /// - kubewright: with a control-plane endpoint, `init` founds the cluster once, and writes `--initial-cluster-state=existing`
+    /// - why: after the loss of its disk, the node would serve an empty cluster beside the real one
+    FoundsEtcdOnce,
     /// - kubeadm: takes a scheduler or controller manager for healthy if its health endpoint responds
     /// - kubewright: also requires that it reaches the API server, and otherwise rolls an upgrade back
     /// - why: behind a wrong HTTP proxy, both respond and do nothing

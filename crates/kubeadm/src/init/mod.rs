@@ -308,6 +308,10 @@ impl<'a> Init<'a> {
         let mut plan = plan_init(self.config, &inputs);
         if let Some(saved) = &self.saved {
             self.adapt_plan(saved, artifacts, &mut plan)?;
+        } else if let Some(etcd) = plan.steps.iter_mut().find(|step| step.phase == "etcd/local")
+            && self.selection.includes("kubelet-start")
+        {
+            etcd.changes.extend(trial::first_start(self.context, self.config));
         }
         Ok(plan)
     }

@@ -1,10 +1,13 @@
-//! Starts customized control-plane components briefly, to test their arguments before anything is written.
+//! Starts control-plane components briefly, before the kubelet does: customized ones to test their arguments, and etcd to found its cluster.
 
+use cluster::api::feature_gates::ROOTLESS_CONTROL_PLANE;
 use cluster::api::internal::InitConfiguration;
 use cri::CgroupDriver;
 
 use crate::actions::components::change::ComponentChange;
 use crate::actions::components::trial::Trial;
+use crate::actions::etcd::change::EtcdChange;
+use crate::actions::etcd::first_start::FirstStart;
 use crate::change::Change;
 use crate::control_plane::artifacts::Artifacts;
 use crate::plan::Step;
@@ -31,12 +34,30 @@ pub(super) fn plan(
     }
     let trial = Trial {
         cri_socket: node.cri_socket.clone(),
-        cgroup_driver: cluster.component_configs.kubelet.document["cgroupDriver"]
-            .as_str()
-            .and_then(CgroupDriver::of),
+        cgroup_driver: cgroup_driver(config),
         manifests: artifacts.control_plane.clone(),
         remedy: "correct its extraArgs in the configuration file, or the patches",
         ignored: IgnoredChecks::new(&node.ignore_preflight_errors),
     };
     Some(Step::one(format!("{PHASE}/arguments"), PHASE, Change::Component(ComponentChange::Trial(trial))))
+}
+
+/// Plans the first start of etcd, if the cluster has an endpoint and so may get more members.
+pub(super) fn first_start(context: Context<'_>, config: &InitConfiguration) -> Option<Change> {
+    let cluster = &config.cluster;
+    let is_planned = context.does(Difference::FoundsEtcdOnce)
+        && !cluster.control_plane_endpoint.is_empty()
+        && !cluster.has_feature(ROOTLESS_CONTROL_PLANE)
+        && !config.dry_run;
+    is_planned.then(|| {
+        Change::Etcd(EtcdChange::FirstStart(FirstStart {
+            cri_socket: config.node_registration.cri_socket.clone(),
+            cgroup_driver: cgroup_driver(config),
+            certificates: (&cluster.certificates_dir).into(),
+        }))
+    })
+}
+
+fn cgroup_driver(config: &InitConfiguration) -> Option<CgroupDriver> {
+    config.cluster.component_configs.kubelet.document["cgroupDriver"].as_str().and_then(CgroupDriver::of)
 }

@@ -212,7 +212,7 @@ async fn client_for(
 }
 
 /// Whether a component is healthy now.
-pub(super) async fn is_healthy(target: &HealthTarget, api: &ApiAccess, host: &dyn Observe) -> bool {
+pub(crate) async fn is_healthy(target: &HealthTarget, api: &ApiAccess, host: &dyn Observe) -> bool {
     match client_for(target, api, host).await {
         Ok(client) => look(&client, target).await.is_ok(),
         Err(_) => false,

@@ -20,8 +20,8 @@ use crate::preflight::upgrade_check::UpgradeCheck;
 use crate::preflight::{IgnoredChecks, Report};
 use crate::{Event, Reporter};
 
-const POD: &str = "trial";
-const LOGS: &str = "/run/kubewright-trial";
+pub(crate) const POD: &str = "trial";
+pub(crate) const LOGS: &str = "/run/kubewright-trial";
 /// The timeout for one run of a component. Printing the version takes only a moment.
 const RUN_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often the kubelet stops Pods that it does not know.
@@ -73,7 +73,8 @@ async fn find_refusals(
     for (component, manifest) in &trial.manifests {
         let Ok(pod) = yaml::parse(manifest).map(|document| document.root.to_json()) else { continue };
         findings.extend(check_probes(component, own_container(component, &pod).unwrap_or(&Value::Null)));
-        let Some(program) = program(component, &pod) else { continue };
+        let Some(mut program) = program(component, &pod) else { continue };
+        program.command.push("--version".into());
         // Some registries give images only to the kubelet, so the image may not be pulled yet.
         if !runtime.has_image(&program.image).await? {
             let message = format!("did not test whether {component} starts: its image is not there yet");
@@ -181,8 +182,8 @@ fn own_container<'a>(name: &str, pod: &'a Value) -> Option<&'a Value> {
     pod.pointer(&component.container_in(pod)?)
 }
 
-/// The component's words as they are spelled, with variables expanded and `--version` appended.
-fn program(component: &str, pod: &Value) -> Option<Program> {
+/// The component's words as they are spelled, with variables expanded.
+pub(crate) fn program(component: &str, pod: &Value) -> Option<Program> {
     let own = own_container(component, pod);
     let container = own.or_else(|| pod.pointer("/spec/containers/0"))?;
     // The `args` of a wrapper may be a script, which would start the component for good.
@@ -192,7 +193,7 @@ fn program(component: &str, pod: &Value) -> Option<Program> {
     Some(Program {
         name: component.to_owned(),
         image: container.get("image")?.as_str()?.to_owned(),
-        command: command.chain(["--version".to_owned()]).collect(),
+        command: command.collect(),
         sees: Vec::new(),
         changes: Vec::new(),
     })
@@ -249,7 +250,7 @@ mod tests {
         let manifest = "spec: {containers: [{image: 'sidecar:1', command: [sleep]},
             {image: 'a:1', command: [kube-scheduler, --x=$(X)], args: [-z_z], env: [{name: A, value: a}, {name: X, value: $(A)b}]}]}";
         let program = program("kube-scheduler", &yaml::parse(manifest).unwrap().root.to_json()).unwrap();
-        assert_eq!(program.command, ["kube-scheduler", "--x=ab", "-z_z", "--version"]);
+        assert_eq!(program.command, ["kube-scheduler", "--x=ab", "-z_z"]);
         assert_eq!(program.image, "a:1");
     }
 

@@ -1,5 +1,8 @@
 //! The changes to the members of a stacked etcd.
 
+use cluster::artifacts::static_pod::Component;
+
+use super::first_start::{self, FirstStart};
 use super::join_etcd::{self, CheckEtcd, JoinEtcd};
 use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::components::disruption::Disruption;
@@ -10,6 +13,8 @@ use crate::plan::Touch;
 /// A change of etcd's members.
 #[derive(Clone, Debug)]
 pub enum EtcdChange {
+    /// Founds the cluster before the kubelet starts its first member.
+    FirstStart(FirstStart),
     /// Takes the turn, and checks that a majority of members is healthy.
     Check(CheckEtcd),
     /// Removes the learner of the next holder of the lock, if that node has disappeared.
@@ -22,6 +27,7 @@ impl Act for EtcdChange {
     fn touch(&self) -> Option<Touch> {
         match self {
             Self::Check(_) | Self::Tidy(_) => None,
+            Self::FirstStart(_) => Some(Touch::new("write", Component::Etcd.manifest())),
             Self::Join(wanted) => {
                 Some(Touch::new("write", wanted.manifests.join("etcd.yaml").display().to_string()))
             }
@@ -32,7 +38,7 @@ impl Act for EtcdChange {
         let context = run.progress.context;
         match self {
             Self::Check(_) => context.tell(Notice::WouldCheckEtcd.into()),
-            Self::Tidy(_) => {}
+            Self::FirstStart(_) | Self::Tidy(_) => {}
             Self::Join(wanted) => join_etcd::dry_run(context.host, wanted, context.reporter)?,
         }
         Ok(())
@@ -40,17 +46,20 @@ impl Act for EtcdChange {
 
     async fn perform(&self, run: &mut Executor<'_>) -> Result<(), ChangeError> {
         let context = run.progress.context;
-        if matches!(self, Self::Check(_)) {
-            context.tell(Notice::CheckingEtcd.into());
-        }
-        let client = run.api.administrator(context.host).await?;
         match self {
-            Self::Check(wanted) => run.turn = join_etcd::check(context, &client, wanted).await?,
+            Self::FirstStart(wanted) => first_start::perform(context, &run.api, wanted).await?,
+            Self::Check(wanted) => {
+                context.tell(Notice::CheckingEtcd.into());
+                let client = run.api.administrator(context.host).await?;
+                run.turn = join_etcd::check(context, &client, wanted).await?;
+            }
             Self::Tidy(wanted) => {
+                let client = run.api.administrator(context.host).await?;
                 // Errors are ignored: this node has joined, and the next `join` removes the learner too.
                 let _: Result<(), ChangeError> = join_etcd::tidy(context, &client, wanted).await;
             }
             Self::Join(wanted) => {
+                let client = run.api.administrator(context.host).await?;
                 let disruption = Disruption::exempt(run.permit()?)?;
                 join_etcd::perform(context, &client, wanted, run.turn.take(), &disruption).await?;
             }

@@ -6,6 +6,7 @@ pub mod change;
 pub mod defrag;
 pub mod disk;
 pub mod error;
+pub mod first_start;
 pub mod founding;
 pub mod halt;
 pub mod idle_learner;
