@@ -207,6 +207,10 @@ pub enum Difference {
     /// - kubewright: with a control-plane endpoint, `init` founds the cluster once, and writes `--initial-cluster-state=existing`
     /// - why: after the loss of its disk, the node would serve an empty cluster beside the real one
     FoundsEtcdOnce,
+    /// - kubeadm: leaves the Leases of a stopped controller manager and scheduler to expire
+    /// - kubewright: releases them once it has stopped these components
+    /// - why: the cluster would start no Pod for 15 s
+    ReleasesLeases,
     /// - kubeadm: takes a scheduler or controller manager for healthy if its health endpoint responds
     /// - kubewright: also requires that it reaches the API server, and otherwise rolls an upgrade back
     /// - why: behind a wrong HTTP proxy, both respond and do nothing

@@ -8,6 +8,7 @@ pub mod disruption;
 pub mod former_control_plane;
 pub mod health;
 pub(crate) mod images;
+mod leader_leases;
 pub mod neighbours;
 pub mod static_pod_host;
 pub(crate) mod stopping;

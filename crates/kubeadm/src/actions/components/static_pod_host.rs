@@ -14,7 +14,7 @@ use cluster::api::image_reference;
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, MANIFESTS_DIR};
 use cluster::artifacts::static_pod::Component;
-use cri::{Limits, Runtime};
+use cri::{ContainerState, Limits, Runtime};
 use host::Observe;
 use host::files::{FileSpec, Staging};
 use host::service::ServiceAction;
@@ -219,7 +219,7 @@ impl StaticPodHost {
             early.retain(|container| container.created < restarted);
             disruption.stop(&runtime, early, Duration::ZERO, Removal::Pod).await.map_err(not_stopped)?;
         }
-        self.wait(context, api).await
+        self.wait_for_successors(context, api, &runtime, components).await
     }
 
     /// Stops the kubelet and then the control plane, in the order that disturbs clients least. systemd would stop all at once.
@@ -273,7 +273,23 @@ impl StaticPodHost {
             )
             .await
             .map_err(not_stopped)?;
-        self.wait(context, api).await
+        self.wait_for_successors(context, api, &runtime, &Component::ALL).await
+    }
+
+    /// Like [`Self::wait`], and meanwhile releases the Leases of those `stopped` components that do not run again yet.
+    async fn wait_for_successors(
+        &self,
+        context: Context<'_>,
+        api: &ApiAccess,
+        runtime: &Runtime,
+        stopped: &[Component],
+    ) -> Result<(), ChangeError> {
+        let now = context.clock.now();
+        let mut running = containers(runtime, stopped).await.map_err(not_stopped)?;
+        running.retain(|it| it.state == ContainerState::Running);
+        let is_gone = |component: &Component| running.iter().all(|it| it.name != component.name());
+        let gone = Vec::from_iter(stopped.iter().copied().filter(is_gone));
+        tokio::join!(self.wait(context, api), leader_leases::release(context, api, &gone, now)).0
     }
 
     /// Waits until a healthy scheduler and controller manager reach the API server. Rollbacks and repairs do not require that, because
