@@ -1,7 +1,7 @@
 //! `--hardened`: what the CIS Kubernetes Benchmark (1.12, 2.0) requires beyond a default cluster.
 //!
 //! Component settings go into the configuration that the cluster stores, so they also apply to later joins and upgrades.
-//! Settings that the user chose are kept. `docs/reference/cis-benchmark.md` lists what is covered and what is not.
+//! Settings that the user chose are kept. `docs/guides/hardening.md` lists what is covered and what is not.
 
 pub mod settings;
 
