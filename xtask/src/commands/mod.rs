@@ -45,6 +45,7 @@ mod upgrade_faults;
 mod upgrade_times;
 mod upstream;
 mod virtual_machines;
+mod whole_clusters;
 mod windows;
 mod writer;
 mod zone_loss;

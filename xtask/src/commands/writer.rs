@@ -56,6 +56,8 @@ pub struct Writes {
     pub acknowledged: u64,
     /// The longest time between two acknowledgements.
     pub outage: Duration,
+    /// The number of writes that were not acknowledged.
+    pub failed: usize,
     /// The HTTP statuses of failures that a retry would not have fixed.
     pub refused: Vec<String>,
 }
@@ -101,7 +103,8 @@ impl Writer {
     }
 }
 
-fn unexpected(found: String) -> Error {
+/// The error for a log or a cluster that contradicts the acknowledgements.
+pub fn unexpected(found: String) -> Error {
     Error::Scenario { fact: "acknowledged writes".into(), found }
 }
 
@@ -116,13 +119,15 @@ impl Writes {
     }
 }
 
-fn parse(log: &str) -> Result<Writes, String> {
+/// Parses a log with the number, the HTTP status and the time of each write, and optionally the value that was read back.
+pub fn parse(log: &str) -> Result<Writes, String> {
     let mut acknowledged: Vec<(u64, u64)> = Vec::new();
-    let mut refused = Vec::new();
+    let (mut failed, mut refused) = (0, Vec::new());
     for line in log.lines() {
         let fields: Vec<&str> = line.split_ascii_whitespace().collect();
         let [number, status, time, rest @ ..] = fields.as_slice() else { continue };
         let (Ok(number), Ok(time)) = (number.parse(), time.parse()) else { continue };
+        failed += usize::from(*status != "200");
         match *status {
             "200" => acknowledged.push((number, time)),
             // There was no response, or one that a client should retry.
@@ -140,7 +145,7 @@ fn parse(log: &str) -> Result<Writes, String> {
         acknowledged.iter().zip(acknowledged.iter().skip(1)).map(|((_, a), (_, b))| b.saturating_sub(*a));
     let outage = Duration::from_millis(gaps.max().ok_or_else(|| log.lines().take(5).collect::<String>())?);
     let acknowledged = acknowledged.last().map_or(0, |(number, _)| *number);
-    Ok(Writes { acknowledged, outage, refused })
+    Ok(Writes { acknowledged, outage, failed, refused })
 }
 
 #[cfg(test)]
@@ -150,8 +155,12 @@ mod tests {
     #[test]
     fn the_outage_is_the_longest_time_between_acknowledgements() {
         let log = "1 200 1000 1\n2 200 1050 2\n3 000 1500\n4 403 2000\n5 200 3050 5\n6 000 9000\n";
-        let expected =
-            Writes { acknowledged: 5, outage: Duration::from_secs(2), refused: vec!["403".to_owned()] };
+        let expected = Writes {
+            acknowledged: 5,
+            outage: Duration::from_secs(2),
+            failed: 3,
+            refused: vec!["403".to_owned()],
+        };
         assert_eq!(parse(log), Ok(expected));
         assert!(parse("1 000 5\n").is_err());
         assert!(parse("7 200 1000 6\n").is_err());
