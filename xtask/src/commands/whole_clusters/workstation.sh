@@ -108,7 +108,7 @@ lost_writes() {
 send_backup() {
     begin_writes; end_writes
     mkdir /srv/backups
-    (umask 077; kubewright certs certificate-key >backup.key)
+    [ -e backup.key ] || (umask 077; kubewright certs certificate-key >backup.key)
     ssh-keyscan "$(address ops)" >backup.trust
     add_field "backup: {to: \"sftp://root@$(address ops)/srv/backups\", key: backup.key, credentials: .ssh/id_ed25519, trust: backup.trust}"
     apply
