@@ -50,7 +50,7 @@ meet() {
     ip neighbour flush all
     for host; do
         on "$host" -O exit 2>/dev/null || true
-        ssh-keygen -R "$host" &>/dev/null || true
+        for name in "$host" "$(address "$host")"; do ssh-keygen -R "$name" &>/dev/null || true; done
         echo "$host,$(address "$host") $(ssh-keyscan -t ed25519 "$host" 2>/dev/null | cut -d' ' -f2-)" >>.ssh/known_hosts
     done
 }
