@@ -91,29 +91,20 @@ impl OpenPgpKey {
         self.expiry().is_some_and(|expiry| expiry <= now)
     }
 
-    /// Returns `published` if that is this key with a later expiry, and neither copy is revoked.
+    /// Returns this key with the self-signatures and names that its other copies among `keys` add, if they add any.
     ///
-    /// The result has only the names, the subkeys that this copy has, and the key's own signatures.
-    pub fn renewed_by(&self, published: &Self) -> Option<Self> {
-        if self.primary.body != published.primary.body
-            || self.primary.is_revoked()
-            || published.primary.is_revoked()
-        {
-            return None;
-        }
-        let mut renewed = published.clone();
-        renewed.others.retain(|part| {
-            part.tag == USER_ID
-                || self
-                    .parts(SUBKEY)
-                    .any(|known| part.tag == SUBKEY && known.body == part.body && !known.is_revoked())
-        });
-        for part in [&mut renewed.primary].into_iter().chain(&mut renewed.others) {
-            part.signatures.retain(|body| Signature::parse(body).is_some_and(|it| self.has_issued(&it)));
-        }
+    /// The former self-signatures stay: apt 3 verifies an index with the one that was in force when the index was signed, and
+    /// apt 2 with the newest. No copy adds a subkey, and a copy that is revoked or would bring the expiry forward adds nothing.
+    pub fn merged_with<'k>(&self, keys: impl IntoIterator<Item = &'k Self>) -> Option<Self> {
         let end = |key: &Self| key.expiry().unwrap_or(Timestamp::MAX);
-        let is_certified = renewed.newest(renewed.parts(USER_ID), &CERTIFICATIONS).is_some();
-        (is_certified && end(&renewed) > end(self)).then_some(renewed)
+        let mut merged = self.clone();
+        for copy in keys.into_iter().filter(|copy| copy.primary.body == self.primary.body) {
+            let extended = merged.with_signatures_of(copy);
+            if !extended.primary.is_revoked() && end(&extended) >= end(&merged) {
+                merged = extended;
+            }
+        }
+        (merged != *self).then_some(merged)
     }
 
     /// Puts this key in the place of its other copies in a keyring or a text. Other keys, the text around armored blocks and
@@ -165,6 +156,27 @@ impl OpenPgpKey {
     /// Renders an armored keyring.
     pub fn render_armored(keys: &[Self]) -> String {
         armor(&Self::render(keys), "") + "\n"
+    }
+
+    fn with_signatures_of(&self, copy: &Self) -> Self {
+        let mut extended = self.clone();
+        for part in [&copy.primary].into_iter().chain(&copy.others) {
+            let mut signatures = part.signatures.clone();
+            signatures.retain(|body| Signature::parse(body).is_some_and(|it| self.has_issued(&it)));
+            let mut known = std::iter::once(&mut extended.primary).chain(&mut extended.others);
+            match known.find(|known| known.tag == part.tag && known.body == part.body) {
+                Some(known) => {
+                    signatures.retain(|body| !known.signatures.contains(body));
+                    known.signatures.extend(signatures);
+                }
+                // Names stand before subkeys.
+                None if part.tag == USER_ID && !signatures.is_empty() => {
+                    extended.others.insert(0, Part { signatures, ..part.clone() });
+                }
+                None => {}
+            }
+        }
+        extended
     }
 
     fn parts(&self, tag: u8) -> impl Iterator<Item = &Part> {
@@ -370,15 +382,25 @@ mod tests {
     }
 
     #[test]
-    fn only_a_later_copy_of_the_same_key_renews_it() {
+    fn a_key_keeps_both_self_signatures_whichever_it_had_first() {
+        for (own, published) in [(key(EXPIRED), key(RENEWED)), (key(RENEWED), key(EXPIRED))] {
+            let merged = own.merged_with([&published]).unwrap();
+            let both = [&own, &published].map(|key| key.others[0].signatures[0].clone());
+            assert_eq!((merged.others.len(), &merged.others[0].signatures[..]), (1, &both[..]));
+            assert_eq!(merged.expiry(), key(RENEWED).expiry());
+            assert_eq!(merged.merged_with([&own, &published]), None);
+        }
+    }
+
+    #[test]
+    fn only_a_certified_and_unrevoked_copy_of_the_same_key_adds_to_it() {
         let revoked = testdata!("openpgp/revoked.asc");
         let mut uncertified = key(RENEWED);
-        uncertified.others.clear();
-        assert_eq!(key(EXPIRED).renewed_by(&key(RENEWED)), Some(key(RENEWED)));
-        assert_eq!(key(EXPIRED).renewed_by(&uncertified), None);
-        for (own, published) in [(EXPIRED, EXPIRED), (RENEWED, EXPIRED), (EXPIRED, OTHER), (revoked, RENEWED)]
+        uncertified.others[0].signatures.clear();
+        assert_eq!(key(EXPIRED).merged_with([&uncertified]), None);
+        for (own, published) in [(EXPIRED, EXPIRED), (EXPIRED, OTHER), (revoked, RENEWED), (EXPIRED, revoked)]
         {
-            assert_eq!(key(own).renewed_by(&key(published)), None);
+            assert_eq!(key(own).merged_with([&key(published)]), None);
         }
     }
 
@@ -386,8 +408,8 @@ mod tests {
     fn a_renewal_brings_no_subkey_and_no_foreign_packet() {
         let (mut published, other) = (key(WITH_SUBKEY), key(OTHER));
         published.others[0].signatures.extend(other.others[0].signatures.clone());
-        published.others.push(Part { tag: 5, ..other.primary });
-        assert_eq!(key(EXPIRED).renewed_by(&published), Some(key(RENEWED)));
+        published.others.extend([Part { tag: 5, ..other.primary }, other.others[0].clone()]);
+        assert_eq!(key(EXPIRED).merged_with([&published]), key(EXPIRED).merged_with([&key(RENEWED)]));
     }
 
     #[test]
@@ -419,7 +441,7 @@ mod tests {
             let mut damaged = binary.clone();
             damaged[position] = byte;
             for found in OpenPgpKey::parse_all(&damaged).unwrap_or_default() {
-                let _ = (found.fingerprints(), found.expiry(), found.renewed_by(&found));
+                let _ = (found.fingerprints(), found.expiry(), found.merged_with([&key(RENEWED)]));
             }
         }
     }

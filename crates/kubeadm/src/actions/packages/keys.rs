@@ -1,6 +1,6 @@
 //! The keys that a host trusts for a package repository, compared with those that the repository publishes.
 //!
-//! An expired key is replaced only by a later copy of itself. Every other change of keys is the administrator's decision.
+//! A key is renewed only with the self-signatures of its own copies. Every other change of keys is the administrator's decision.
 
 use std::path::{Path, PathBuf};
 
@@ -90,15 +90,16 @@ impl Trust {
         self.keys.iter().any(|trusted| trusted.key.fingerprint() == key.fingerprint())
     }
 
-    /// Compares the keys of the Kubernetes repository.
+    /// Compares the keys of the Kubernetes repository. With apt, this is for a source that apt has rejected.
     pub fn check(&self, published: &Published, now: Timestamp) -> KeyDecision {
         let keys = published.as_deref().unwrap_or_default();
         let own = self.own(keys);
         let mut renewed: Vec<OpenPgpKey> = Vec::new();
-        for expired in own.iter().filter(|key| key.is_expired(now)) {
-            let later =
-                keys.iter().filter_map(|key| expired.renewed_by(key)).find(|key| !key.is_expired(now));
-            renewed.extend(later.filter(|key| !renewed.contains(key)));
+        // apt 3 also rejects a key that has not expired, if its self-signature is newer than the index.
+        for key in own.iter().filter(|key| self.manager == PackageManager::Apt || key.is_expired(now)) {
+            let merged = key.merged_with(own.iter().copied().chain(keys));
+            let is_new = renewed.iter().all(|other| other.fingerprint() != key.fingerprint());
+            renewed.extend(merged.filter(|merged| is_new && !merged.is_expired(now)));
         }
         if !renewed.is_empty() {
             return KeyDecision::Renew(renewed);

@@ -68,7 +68,7 @@ pub(super) fn refresh_host(
     // Without a list, the names of the sources still show which one is that of Kubernetes.
     let _ = offers::of_kubelet(manager, &mut sources);
     recover(manager, &mut sources, failure, renewal)?;
-    let remark = "the key of the Kubernetes repository has expired; the next patch or upgrade that installs packages renews it";
+    let remark = "the key of the Kubernetes repository has expired or lacks a self-signature; the next patch or upgrade that installs packages renews it";
     Ok((renewal == KeyRenewal::Trial).then(|| remark.into()))
 }
 
@@ -147,10 +147,10 @@ impl Recovery<'_> {
         // apt verifies the key's own signatures here, before the host's copy is touched.
         if let Some(failure) = self.refresh(&alone, &renewed)? {
             let rejected = trust.expired_on(now).map(|day| KeyTrouble::Rejected { day });
-            return Err(match trust.other_key(&published.unwrap_or_default(), now).or(rejected) {
-                Some(trouble) => trust.error(trouble, Some(failure)).into(),
-                None => failure.into(),
-            });
+            return match trust.other_key(&published.unwrap_or_default(), now).or(rejected) {
+                Some(trouble) => Err(trust.error(trouble, Some(failure)).into()),
+                None => Ok(Vec::new()),
+            };
         }
         for key in renewed.iter().filter(|_| self.renewal == KeyRenewal::Lasting) {
             trust.save(context, key)?;

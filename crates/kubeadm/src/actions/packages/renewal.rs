@@ -52,7 +52,8 @@ pub async fn renew_expired_key(context: Context<'_>, manager: PackageManager) ->
 
 /// Returns what a host may store of the key file that the repository at `address` publishes.
 ///
-/// If the host already has a key for that repository, in any minor version, then no other key passes, and no older copy.
+/// If the host already has a key for that repository, in any minor version, then no other key passes, and that key keeps
+/// its self-signatures.
 pub fn accept_published_key(
     context: Context<'_>,
     manager: PackageManager,
@@ -81,7 +82,7 @@ pub fn accept_published_key(
     let mut accepted: Vec<OpenPgpKey> = Vec::new();
     for key in &published {
         let own = trust.keys.iter().map(|it| &it.key).find(|own| own.fingerprint() == key.fingerprint());
-        accepted.extend(own.map(|own| own.renewed_by(key).unwrap_or_else(|| own.clone())));
+        accepted.extend(own.map(|own| own.merged_with([key]).unwrap_or_else(|| own.clone())));
     }
     if accepted.is_empty() {
         if let Some(trouble) = trust.other_key(&published, now) {

@@ -32,10 +32,17 @@ const PUBLISHED: &str = "/played/published";
 /// What the played package manager lists. apt lists only the lines of the repositories that it has accepted.
 const OFFERS: &str = "/played/offers";
 const ACCEPTED: &str = "/played/accepted";
+/// The addresses whose indexes are older than the renewal. Like apt 3, the played apt needs the first self-signature for them.
+const OLD_INDEXES: &str = "/played/old-indexes";
 const RPM_KEYS: &str = "/played/rpm-keys";
 
 fn keys(content: impl AsRef<[u8]>) -> Vec<OpenPgpKey> {
     OpenPgpKey::parse_all(content.as_ref()).unwrap_or_default()
+}
+
+/// The key of a host that had `first`, and has got the self-signature of `second`.
+fn merged(first: &str, second: &str) -> Vec<OpenPgpKey> {
+    vec![keys(first)[0].merged_with(&keys(second)).unwrap()]
 }
 
 fn text(host: &dyn Observe, path: impl AsRef<Path>) -> String {
@@ -61,7 +68,14 @@ fn play(context: Context<'_>, kind: PackageManager, action: PackageAction<'_>) -
             let signer = keys(text(host, PUBLISHED))[0].fingerprint();
             let verifies = |entry: &&SourceEntry| {
                 let trusted = Trust::load(host, kind, entry).unwrap().with(&[]);
-                trusted.iter().any(|key| key.fingerprint() == signer && !key.is_expired(context.clock.now()))
+                let is_old = text(host, OLD_INDEXES).contains(&entry.address);
+                trusted.iter().filter(|key| key.fingerprint() == signer).any(|key| {
+                    if is_old {
+                        key.merged_with(&keys(EXPIRED)).is_none()
+                    } else {
+                        !key.is_expired(context.clock.now())
+                    }
+                })
             };
             let accepted: Vec<&str> = entries.iter().filter(verifies).map(|it| it.address.as_str()).collect();
             write(Path::new(ACCEPTED), &(text(host, ACCEPTED) + &accepted.join(" ")))?;
@@ -128,7 +142,32 @@ fn find(host: FakeHost, kind: PackageManager, renewal: KeyRenewal) -> (String, V
 fn an_upgrade_renews_the_key_without_a_second_one_and_a_plan_does_not() {
     let host = node(&format!("{RENEWED}{OTHER}"));
     assert_eq!(find(host.clone(), PackageManager::Apt, KeyRenewal::Trial), ("1.36.8".into(), keys(EXPIRED)));
-    assert_eq!(find(host, PackageManager::Apt, KeyRenewal::Lasting), ("1.36.8".into(), keys(RENEWED)));
+    assert_eq!(
+        find(host, PackageManager::Apt, KeyRenewal::Lasting),
+        ("1.36.8".into(), merged(EXPIRED, RENEWED))
+    );
+}
+
+#[test]
+fn apt_3_still_accepts_an_old_index_after_the_renewal() {
+    let mut host = node(RENEWED);
+    host.file(OLD_INDEXES, "https://m/v1.35/deb/");
+    let (ended, _) = Testbed::new(host).run(async |context| {
+        let manager = played(context, PackageManager::Apt);
+        Repository::find(manager, (36, None), Index::Refreshed(KeyRenewal::Lasting)).unwrap();
+        manager.run(PackageAction::RefreshAll)
+    });
+    ended.unwrap();
+}
+
+#[test]
+fn a_key_that_was_renewed_by_hand_gets_its_first_self_signature_back() {
+    let mut host = node(EXPIRED);
+    host.file(KEYRING, RENEWED).file(OLD_INDEXES, "https://m/v1.35/deb/ https://m/v1.36/deb/");
+    assert_eq!(
+        find(host, PackageManager::Apt, KeyRenewal::Lasting),
+        ("1.36.8".into(), merged(RENEWED, EXPIRED))
+    );
 }
 
 #[test]
@@ -156,7 +195,7 @@ fn the_key_is_renewed_wherever_apt_has_it() {
         let (remark, after) = refresh(KeyRenewal::Lasting);
         let renewed = keys(after.read(Path::new(file)).unwrap().unwrap());
         assert_eq!((remark.unwrap(), renewed.len()), (None, keys(&content).len()), "{entry}");
-        assert_eq!(renewed.last(), keys(RENEWED).last(), "{entry}");
+        assert_eq!(renewed.last(), merged(EXPIRED, RENEWED).last(), "{entry}");
     }
 }
 
@@ -201,7 +240,10 @@ fn a_dead_leftover_does_not_stop_the_renewal() {
     let mut host = node(RENEWED);
     host.file("/k.asc", EXPIRED)
         .file("/etc/apt/sources.list", "deb [signed-by=/k.asc] http://old/ kubernetes-xenial main\n");
-    assert_eq!(find(host, PackageManager::Apt, KeyRenewal::Lasting), ("1.36.8".into(), keys(RENEWED)));
+    assert_eq!(
+        find(host, PackageManager::Apt, KeyRenewal::Lasting),
+        ("1.36.8".into(), merged(EXPIRED, RENEWED))
+    );
 }
 
 #[test]
@@ -265,7 +307,7 @@ fn the_plugins_and_crictl_follow_but_never_go_back_or_ahead() {
 
 #[test]
 fn rpm_gets_the_renewed_key_and_no_other() {
-    let check = |in_file: &str, published: &str, expected: &str, after_all: &str| {
+    let check = |in_file: &str, published: &str, expected: &str, after_all: Vec<OpenPgpKey>| {
         let mut host = node(published);
         host.file("/k", in_file).file(RPM_KEYS, EXPIRED).file("/srv/repodata/repomd.xml.key", published);
         let entries =
@@ -279,24 +321,26 @@ fn rpm_gets_the_renewed_key_and_no_other() {
             Err(error) => said(&error),
         };
         assert!(outcome.contains(expected), "{outcome}");
-        assert_eq!(
-            [keys(text(&after, RPM_KEYS)), keys(text(&after, "/k"))],
-            [keys(after_all), keys(after_all)]
-        );
+        assert_eq!([keys(text(&after, RPM_KEYS)), keys(text(&after, "/k"))], [after_all.clone(), after_all]);
     };
-    check(EXPIRED, &format!("{RENEWED}{OTHER}"), "fine", RENEWED);
-    check(RENEWED, "", "fine", RENEWED);
-    check(EXPIRED, EXPIRED, "warning: the key of the Kubernetes repository expired on 2026-01-01", EXPIRED);
+    check(EXPIRED, &format!("{RENEWED}{OTHER}"), "fine", merged(EXPIRED, RENEWED));
+    check(RENEWED, "", "fine", merged(EXPIRED, RENEWED));
+    check(
+        EXPIRED,
+        EXPIRED,
+        "warning: the key of the Kubernetes repository expired on 2026-01-01",
+        keys(EXPIRED),
+    );
     check(
         EXPIRED,
         OTHER,
         "/k && rpm --erase --allmatches gpg-pubkey-6479f160 && rpm --import Release.key",
-        EXPIRED,
+        keys(EXPIRED),
     );
 }
 
 #[test]
-fn a_prepared_host_takes_only_a_later_copy_of_its_key() {
+fn a_prepared_host_takes_only_copies_of_its_key() {
     let accepted = |own: &str, address: &str, published: &str| {
         let mut host = node(published);
         host.file(KEYRING, own);
@@ -306,8 +350,8 @@ fn a_prepared_host_takes_only_a_later_copy_of_its_key() {
         Testbed::new(host).run(accept).0.map(keys).map_err(|error| error.to_string())
     };
     let next = "https://m/v1.36/deb/";
-    assert_eq!(accepted(EXPIRED, next, &format!("{OTHER}{RENEWED}")), Ok(keys(RENEWED)));
-    assert_eq!(accepted(RENEWED, next, EXPIRED), Ok(keys(RENEWED)));
+    assert_eq!(accepted(EXPIRED, next, &format!("{OTHER}{RENEWED}")), Ok(merged(EXPIRED, RENEWED)));
+    assert_eq!(accepted(RENEWED, next, EXPIRED), Ok(merged(RENEWED, EXPIRED)));
     assert_eq!(accepted(RENEWED, next, "<html>"), Ok(keys(RENEWED)));
     assert!(accepted(RENEWED, next, OTHER).unwrap_err().contains(OTHER_FINGERPRINT));
     assert_eq!(accepted(RENEWED, "https://named/v1.36/deb/", OTHER), Ok(keys(OTHER)));
