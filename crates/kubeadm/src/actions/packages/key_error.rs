@@ -29,7 +29,7 @@ pub struct KeyError {
 #[derive(Debug, Error)]
 pub(super) enum KeyTrouble {
     #[error(
-        "the key of the Kubernetes repository expired on {day}, and the repository has not renewed it yet"
+        "the key of the Kubernetes repository expired on {day}, and no renewed copy was found there, or in a later minor version"
     )]
     NotRenewed { day: String },
     #[error(
@@ -119,11 +119,15 @@ impl Explain for KeyError {
         let file = self.source_file.display();
         Some(match self.trouble {
             KeyTrouble::NotRenewed { .. } | KeyTrouble::Rejected { .. } => format!(
-                "run the command again when {} has a valid copy. Until then, you can upgrade from a bundle, and patch with \
-                 the source disabled in {file}",
+                "run the command again when {}, or that file of a later minor version, has a valid copy; on a mirror, add the \
+                 file of the newest minor version. Until then, you can upgrade from a bundle, and patch with the source disabled \
+                 in {file}",
                 self.address
             ),
-            KeyTrouble::NotRenewable { .. } => format!("to renew the key yourself, {}", self.replacement()),
+            KeyTrouble::NotRenewable { .. } => format!(
+                "the newest minor version gets a renewed copy first. To renew the key yourself, {}",
+                self.replacement()
+            ),
             KeyTrouble::OtherKey { .. } => format!(
                 "compare the fingerprint with the one that the repository's owner has announced. To accept the key, {}",
                 self.replacement()

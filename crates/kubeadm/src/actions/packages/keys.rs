@@ -26,7 +26,7 @@ pub(super) type Published = Result<Vec<OpenPgpKey>, String>;
 /// The keys with which the package manager verifies one source.
 pub(super) struct Trust {
     manager: PackageManager,
-    entry: SourceEntry,
+    pub entry: SourceEntry,
     pub keys: Vec<TrustedKey>,
 }
 

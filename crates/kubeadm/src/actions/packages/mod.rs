@@ -5,6 +5,7 @@
 pub mod diversion;
 pub mod error;
 pub mod key_error;
+mod key_search;
 mod keys;
 pub mod lock;
 mod manager;

@@ -10,6 +10,7 @@ use pki::OpenPgpKey;
 use thiserror::Error;
 
 use super::key_error::{KeyError, KeyTrouble};
+use super::key_search::KeySearch;
 use super::keys::{self, KeyDecision, Published, Trust};
 use super::manager::{Manager, failure_of};
 use super::offers;
@@ -138,7 +139,11 @@ impl Recovery<'_> {
         let (context, alone) = (self.manager.context, sources.only(entry));
         let Some(failure) = self.refresh(&alone, &[])? else { return Ok(Vec::new()) };
         let (trust, now) = (self.trust(entry)?, context.clock.now());
-        let published = self.fetch(&trust.address())?;
+        let mut search = KeySearch::new(&trust, self.fetch(&trust.address())?, now);
+        while let Some(address) = search.next_address() {
+            search.add(self.fetch(&address)?);
+        }
+        let published = search.published;
         let renewed = match trust.check(&published, now) {
             KeyDecision::Keep => return Ok(Vec::new()),
             KeyDecision::Refuse(trouble) => return Err(trust.error(trouble, Some(failure)).into()),

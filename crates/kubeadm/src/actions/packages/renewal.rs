@@ -9,6 +9,7 @@ use host::{Diagnostic, HostError};
 use pki::OpenPgpKey;
 
 use super::key_error::KeyError;
+use super::key_search::KeySearch;
 use super::keys::{self, KeyDecision, Published, Trust, TrustedKey};
 use super::manager::{Manager, failure_of};
 use super::refresh::{KeyRenewal, RefreshError, refresh_host};
@@ -111,7 +112,11 @@ pub(super) async fn renew_for_rpm(
         renewal @ KeyDecision::Renew(_) => renewal,
         KeyDecision::Keep if !is_remote => return Ok(None),
         _ => {
-            let published = fetch(context, &trust.address()).await?;
+            let mut search = KeySearch::new(&trust, fetch(context, &trust.address()).await?, now);
+            while let Some(address) = search.next_address() {
+                search.add(fetch(context, &address).await?);
+            }
+            let published = search.published;
             if let Err(reason) = &published
                 && trust.expired_on(now).is_none()
             {

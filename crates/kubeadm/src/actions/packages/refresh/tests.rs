@@ -29,6 +29,8 @@ const LIST: &str = "/etc/apt/sources.list.d/k8s-stable.list";
 const KEYRING: &str = "/etc/apt/keyrings/kubernetes.asc";
 /// The keys that the played repositories publish. The first one signs.
 const PUBLISHED: &str = "/played/published";
+/// The directory with what single minor versions publish instead, in files such as `v1.37`. An empty file cannot be downloaded.
+const PUBLISHED_BY: &str = "/played/published-by";
 /// What the played package manager lists. apt lists only the lines of the repositories that it has accepted.
 const OFFERS: &str = "/played/offers";
 const ACCEPTED: &str = "/played/accepted";
@@ -54,6 +56,7 @@ fn play(context: Context<'_>, kind: PackageManager, action: PackageAction<'_>) -
     let write = |path: &Path, content: &str| {
         host.write_file(&FileSpec::new(path, 0o644, content.as_bytes())).map(|()| String::new())
     };
+    let failed = || HostError::Failed { command: "apt".into(), status: "100".into(), stderr: String::new() };
     let (entries, action) = match action {
         PackageAction::WithSources(directory, action) => {
             let files =
@@ -79,9 +82,7 @@ fn play(context: Context<'_>, kind: PackageManager, action: PackageAction<'_>) -
             };
             let accepted: Vec<&str> = entries.iter().filter(verifies).map(|it| it.address.as_str()).collect();
             write(Path::new(ACCEPTED), &(text(host, ACCEPTED) + &accepted.join(" ")))?;
-            let failed =
-                HostError::Failed { command: "update".into(), status: "100".into(), stderr: String::new() };
-            if accepted.len() == entries.len() { Ok(String::new()) } else { Err(failed) }
+            if accepted.len() == entries.len() { Ok(String::new()) } else { Err(failed()) }
         }
         PackageAction::ListVersions(_) => {
             let (offers, accepted) = (text(host, OFFERS), text(host, ACCEPTED));
@@ -92,7 +93,11 @@ fn play(context: Context<'_>, kind: PackageManager, action: PackageAction<'_>) -
         }
         PackageAction::Fetch { url, to } => {
             assert!(url.starts_with("https://") && url.ends_with("/Release.key"), "{url}");
-            write(to, &text(host, PUBLISHED))
+            let own = url.split('/').find(|part| part.starts_with("v1.")).unwrap_or("none");
+            match host.read_lossy(&Path::new(PUBLISHED_BY).join(own))? {
+                Some(content) if content.is_empty() => Err(failed()),
+                content => write(to, &content.unwrap_or_else(|| text(host, PUBLISHED))),
+            }
         }
         PackageAction::ListKeys => Ok(text(host, RPM_KEYS)),
         PackageAction::ListKubeletSignatures => Ok(format!("8901{}", FINGERPRINT[24..].to_lowercase())),
@@ -146,6 +151,21 @@ fn an_upgrade_renews_the_key_without_a_second_one_and_a_plan_does_not() {
         find(host, PackageManager::Apt, KeyRenewal::Lasting),
         ("1.36.8".into(), merged(EXPIRED, RENEWED))
     );
+}
+
+#[test]
+fn a_later_minor_version_renews_the_key_and_brings_no_other() {
+    let check = |of_next: &str, of_last: &str, expected: &str, after_all: Vec<OpenPgpKey>| {
+        let mut host = node(EXPIRED);
+        host.file(&format!("{PUBLISHED_BY}/v1.37"), of_next).file(&format!("{PUBLISHED_BY}/v1.38"), of_last);
+        let (found, after) = find(host, PackageManager::Apt, KeyRenewal::Lasting);
+        assert!(found.contains(expected), "{found}");
+        assert_eq!(after, after_all);
+    };
+    for of_next in [EXPIRED, OTHER, "<html>", ""] {
+        check(of_next, &format!("{OTHER}{RENEWED}"), "1.36.8", merged(EXPIRED, RENEWED));
+    }
+    check(OTHER, "", "no renewed copy was found", keys(EXPIRED));
 }
 
 #[test]
@@ -207,7 +227,7 @@ fn a_key_that_cannot_be_renewed_is_named_first_and_stays() {
         assert_eq!(after, keys(EXPIRED));
     };
     let expired = "the key of the Kubernetes repository expired on 2026-01-01";
-    check(node(EXPIRED), &[expired, "has not renewed it yet", "https://m/v1.36/deb/Release.key"]);
+    check(node(EXPIRED), &[expired, "no renewed copy was found", "https://m/v1.36/deb/Release.key"]);
     let accept = format!(
         "download-file https://m/v1.36/deb/Release.key Release.key && install -D -m 644 Release.key {KEYRING}"
     );
@@ -307,11 +327,14 @@ fn the_plugins_and_crictl_follow_but_never_go_back_or_ahead() {
 
 #[test]
 fn rpm_gets_the_renewed_key_and_no_other() {
-    let check = |in_file: &str, published: &str, expected: &str, after_all: Vec<OpenPgpKey>| {
+    let check = |[in_file, published, later]: [&str; 3], expected: &str, after_all: Vec<OpenPgpKey>| {
         let mut host = node(published);
-        host.file("/k", in_file).file(RPM_KEYS, EXPIRED).file("/srv/repodata/repomd.xml.key", published);
+        host.file("/k", in_file)
+            .file(RPM_KEYS, EXPIRED)
+            .file("/srv/v1.34/repodata/repomd.xml.key", published);
+        host.file("/srv/v1.36/repodata/repomd.xml.key", later);
         let entries =
-            SourceEntry::parse_all(Path::new("k.repo"), "[k]\nbaseurl=file:///srv\ngpgkey=file:///k\n");
+            SourceEntry::parse_all(Path::new("k.repo"), "[k]\nbaseurl=file:///srv/v1.34\ngpgkey=file:///k\n");
         let testbed = Testbed::new(host);
         let (ended, after) = testbed
             .run(async |context| renew_for_rpm(played(context, PackageManager::Dnf), &entries[0]).await);
@@ -323,17 +346,16 @@ fn rpm_gets_the_renewed_key_and_no_other() {
         assert!(outcome.contains(expected), "{outcome}");
         assert_eq!([keys(text(&after, RPM_KEYS)), keys(text(&after, "/k"))], [after_all.clone(), after_all]);
     };
-    check(EXPIRED, &format!("{RENEWED}{OTHER}"), "fine", merged(EXPIRED, RENEWED));
-    check(RENEWED, "", "fine", merged(EXPIRED, RENEWED));
+    check([EXPIRED, EXPIRED, RENEWED], "fine", merged(EXPIRED, RENEWED));
+    check([EXPIRED, &format!("{RENEWED}{OTHER}"), ""], "fine", merged(EXPIRED, RENEWED));
+    check([RENEWED, "", ""], "fine", merged(EXPIRED, RENEWED));
     check(
-        EXPIRED,
-        EXPIRED,
+        [EXPIRED, EXPIRED, OTHER],
         "warning: the key of the Kubernetes repository expired on 2026-01-01",
         keys(EXPIRED),
     );
     check(
-        EXPIRED,
-        OTHER,
+        [EXPIRED, OTHER, RENEWED],
         "/k && rpm --erase --allmatches gpg-pubkey-6479f160 && rpm --import Release.key",
         keys(EXPIRED),
     );
