@@ -59,7 +59,7 @@ pub enum PackageAction<'a> {
     ImportKey(&'a Path),
     /// Only for rpm: removes all copies of the key with this package name.
     EraseKey(&'a str),
-    /// Only for rpm: prints the trusted keys, armored.
+    /// Only for rpm: prints for each trusted key a line with the name of its package, the armored key, and a form feed.
     ListKeys,
     /// Only for rpm: prints the signatures of the installed kubelet package, in hexadecimal digits.
     ListKubeletSignatures,
@@ -190,7 +190,11 @@ impl PackageManager {
             }
             (_, A::ImportKey(path)) => return Invocation::new("rpm", &["--import", &path.to_string_lossy()]),
             (_, A::EraseKey(name)) => return Invocation::new("rpm", &["--erase", "--allmatches", name]),
-            (_, A::ListKeys) => ("rpm", &["--query", "--queryformat=%{DESCRIPTION}\n", "gpg-pubkey"], &[]),
+            (_, A::ListKeys) => (
+                "rpm",
+                &["--query", "--queryformat=%{NAME}-%{VERSION}\n%{DESCRIPTION}\x0c", "gpg-pubkey"],
+                &[],
+            ),
             (_, A::ListKubeletSignatures) => {
                 ("rpm", &["--query", "--queryformat=%{RSAHEADER}\n%{DSAHEADER}\n", "kubelet"], &[])
             }

@@ -32,10 +32,34 @@ pub(super) struct Trust {
 
 pub(super) struct TrustedKey {
     pub key: OpenPgpKey,
-    /// The keyring or source file; `None` for the database of rpm.
-    pub file: Option<PathBuf>,
+    pub store: KeyStore,
     /// Whether the key is known to be this source's, and not only trusted for all sources.
     pub is_of_source: bool,
+}
+
+/// Where a host has one copy of a key.
+pub(super) enum KeyStore {
+    /// A keyring, or a source file.
+    File(PathBuf),
+    /// The database of rpm, with the name of the key's package. Up to rpm 4, that name has eight digits of the fingerprint; rpm 6
+    /// gives all digits to the keys that it imports.
+    Rpm(String),
+}
+
+impl TrustedKey {
+    pub fn file(&self) -> Option<&PathBuf> {
+        match &self.store {
+            KeyStore::File(file) => Some(file),
+            KeyStore::Rpm(_) => None,
+        }
+    }
+
+    pub fn rpm_package(&self) -> Option<&String> {
+        match &self.store {
+            KeyStore::Rpm(package) => Some(package),
+            KeyStore::File(_) => None,
+        }
+    }
 }
 
 /// What follows from the comparison of the keys.
@@ -67,7 +91,7 @@ impl Trust {
                     format!("{} {}", file.display(), key.names()).to_lowercase().contains("kubernetes");
                 trust.keys.push(TrustedKey {
                     key,
-                    file: Some(file.clone()),
+                    store: KeyStore::File(file.clone()),
                     is_of_source: !is_global || is_named,
                 });
             }
@@ -137,7 +161,7 @@ impl Trust {
 
     /// Writes a renewed key into each file that has a former copy.
     pub fn save(&self, context: Context<'_>, renewed: &OpenPgpKey) -> Result<(), HostError> {
-        for file in self.keys.iter().filter_map(|trusted| trusted.file.as_ref()) {
+        for file in self.keys.iter().filter_map(TrustedKey::file) {
             let former = context.host.read(file)?.unwrap_or_default();
             let content = renewed.replace_in(&former);
             if content != former {
@@ -160,14 +184,13 @@ impl Trust {
 
     fn place(&self) -> KeyPlace {
         let own = || self.keys.iter().filter(|trusted| trusted.is_of_source);
-        let file = own().find_map(|trusted| trusted.file.clone()).filter(|file| *file != self.entry.file);
-        let is_alone =
-            |file: &PathBuf| self.keys.iter().filter(|it| it.file.as_ref() == Some(file)).count() == 1;
+        let file = own().find_map(TrustedKey::file).cloned().filter(|file| *file != self.entry.file);
+        let is_alone = |file: &PathBuf| self.keys.iter().filter(|it| it.file() == Some(file)).count() == 1;
         let file = file.filter(is_alone);
         if self.manager == PackageManager::Apt {
             return file.map_or(KeyPlace::Shared, KeyPlace::Own);
         }
-        KeyPlace::Rpm { package: own().find(|it| it.file.is_none()).map(|it| rpm_package(&it.key)), file }
+        KeyPlace::Rpm { package: own().find_map(TrustedKey::rpm_package).cloned(), file }
     }
 
     /// The host's copies of the published keys, or else the keys that it has for this source.
@@ -197,16 +220,6 @@ pub(super) fn without_download(host: &dyn Observe, address: &str) -> Result<Opti
 
 pub(super) fn parse_published(address: &str, content: &[u8]) -> Published {
     OpenPgpKey::parse_all(content).ok_or_else(|| format!("there is no OpenPGP key at {address}"))
-}
-
-/// rpm lists a key as a package whose version is the end of the fingerprint.
-pub(super) fn rpm_package(key: &OpenPgpKey) -> String {
-    format!("gpg-pubkey-{}", last_digits(&key.fingerprint(), 8))
-}
-
-/// The end of a fingerprint, in lower case.
-pub(super) fn last_digits(fingerprint: &str, count: usize) -> String {
-    fingerprint.chars().skip(fingerprint.len().saturating_sub(count)).collect::<String>().to_lowercase()
 }
 
 fn expired_on(keys: &[&OpenPgpKey], now: Timestamp) -> Option<String> {

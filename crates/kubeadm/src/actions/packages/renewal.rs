@@ -10,7 +10,7 @@ use pki::OpenPgpKey;
 
 use super::key_error::KeyError;
 use super::key_search::KeySearch;
-use super::keys::{self, KeyDecision, Published, Trust, TrustedKey};
+use super::keys::{self, KeyDecision, KeyStore, Published, Trust, TrustedKey};
 use super::manager::{Manager, failure_of};
 use super::refresh::{KeyRenewal, RefreshError, refresh_host};
 use super::source_entry::{SourceEntry, plain};
@@ -105,7 +105,7 @@ pub(super) async fn renew_for_rpm(
 ) -> Result<Option<Box<KeyError>>, RefreshError> {
     let (context, now) = (manager.context, manager.context.clock.now());
     let trust = trust_with_rpm(manager, entry)?;
-    let in_files = trust.keys.iter().filter(|it| it.file.is_some()).map(|it| it.key.clone()).collect();
+    let in_files = trust.keys.iter().filter(|it| it.file().is_some()).map(|it| it.key.clone()).collect();
     let is_remote = entry.key_words().any(|word| keys::local_file(word).is_none());
     let decision = match trust.check(&Ok(in_files), now) {
         // The file has been renewed, and the database of rpm has not.
@@ -137,10 +137,9 @@ pub(super) async fn renew_for_rpm(
         KeyDecision::Renew(renewed) => {
             for key in &renewed {
                 trust.save(context, key)?;
-                let is_former =
-                    |it: &&TrustedKey| it.file.is_none() && it.key.fingerprint() == key.fingerprint();
-                if let Some(former) = trust.keys.iter().find(is_former) {
-                    replace_in_rpm(manager, &former.key, key)?;
+                let mut copies = trust.keys.iter().filter(|it| it.key.fingerprint() == key.fingerprint());
+                if let Some((package, former)) = copies.find_map(|it| Some((it.rpm_package()?, &it.key))) {
+                    replace_in_rpm(manager, package, former, key)?;
                 }
             }
         }
@@ -158,12 +157,17 @@ fn trust_with_rpm(manager: Manager<'_>, entry: &SourceEntry) -> Result<Trust, Ho
         other => other,
     };
     let signatures = ask(PackageAction::ListKubeletSignatures)?;
-    for key in OpenPgpKey::parse_all(ask(PackageAction::ListKeys)?.as_bytes()).unwrap_or_default() {
-        let has_signed =
-            |fingerprint: &String| signatures.contains(&keys::last_digits(fingerprint, KEY_ID_DIGITS));
-        let is_of_source = key.fingerprints().iter().any(has_signed)
-            || in_files.iter().any(|own| own.fingerprint() == key.fingerprint());
-        trust.keys.push(TrustedKey { key, file: None, is_of_source });
+    let has_signed = |fingerprint: &String| {
+        let id = fingerprint.get(fingerprint.len().saturating_sub(KEY_ID_DIGITS)..);
+        id.is_some_and(|id| signatures.contains(&id.to_lowercase()))
+    };
+    let listed = ask(PackageAction::ListKeys)?;
+    for (package, armored) in listed.split('\x0c').filter_map(|record| record.split_once('\n')) {
+        for key in OpenPgpKey::parse_all(armored.as_bytes()).unwrap_or_default() {
+            let is_of_source = key.fingerprints().iter().any(has_signed)
+                || in_files.iter().any(|own| own.fingerprint() == key.fingerprint());
+            trust.keys.push(TrustedKey { key, store: KeyStore::Rpm(package.into()), is_of_source });
+        }
     }
     Ok(trust)
 }
@@ -174,7 +178,12 @@ pub(super) fn warn(context: Context<'_>, expired: &KeyError) {
 }
 
 /// rpm ignores a key that it already has, so the former copy is erased first. It comes back if rpm rejects the renewed one.
-fn replace_in_rpm(manager: Manager<'_>, former: &OpenPgpKey, renewed: &OpenPgpKey) -> Result<(), HostError> {
+fn replace_in_rpm(
+    manager: Manager<'_>,
+    package: &str,
+    former: &OpenPgpKey,
+    renewed: &OpenPgpKey,
+) -> Result<(), HostError> {
     let Context { host, state_directory, .. } = manager.context;
     let path = state_directory.join(format!("{IMPORTED}-{}", std::process::id()));
     let import = |key: &OpenPgpKey| {
@@ -185,7 +194,7 @@ fn replace_in_rpm(manager: Manager<'_>, former: &OpenPgpKey, renewed: &OpenPgpKe
     };
     manager.context.tell(doing(&format!("renew the key {} in the database of rpm", renewed.fingerprint())));
     host.create_directories(state_directory, 0o700)?;
-    manager.run(PackageAction::EraseKey(&keys::rpm_package(former)))?;
+    manager.run(PackageAction::EraseKey(package))?;
     match failure_of(import(renewed))? {
         Some(failure) => import(former).and(Err(failure)),
         None => Ok(()),

@@ -37,6 +37,8 @@ const ACCEPTED: &str = "/played/accepted";
 /// The addresses whose indexes are older than the renewal. Like apt 3, the played apt needs the first self-signature for them.
 const OLD_INDEXES: &str = "/played/old-indexes";
 const RPM_KEYS: &str = "/played/rpm-keys";
+/// The name under which rpm lists the key.
+const RPM_PACKAGE: &str = "/played/rpm-package";
 
 fn keys(content: impl AsRef<[u8]>) -> Vec<OpenPgpKey> {
     OpenPgpKey::parse_all(content.as_ref()).unwrap_or_default()
@@ -99,10 +101,10 @@ fn play(context: Context<'_>, kind: PackageManager, action: PackageAction<'_>) -
                 content => write(to, &content.unwrap_or_else(|| text(host, PUBLISHED))),
             }
         }
-        PackageAction::ListKeys => Ok(text(host, RPM_KEYS)),
+        PackageAction::ListKeys => Ok(format!("{}\n{}\x0c", text(host, RPM_PACKAGE), text(host, RPM_KEYS))),
         PackageAction::ListKubeletSignatures => Ok(format!("8901{}", FINGERPRINT[24..].to_lowercase())),
         PackageAction::EraseKey(name) => {
-            assert_eq!(name, "gpg-pubkey-6479f160");
+            assert_eq!(name, text(host, RPM_PACKAGE));
             write(Path::new(RPM_KEYS), "")
         }
         PackageAction::ImportKey(path) => {
@@ -326,13 +328,22 @@ fn the_plugins_and_crictl_follow_but_never_go_back_or_ahead() {
 }
 
 #[test]
-fn rpm_gets_the_renewed_key_and_no_other() {
+fn rpm_4_gets_the_renewed_key_and_no_other() {
+    check_rpm("gpg-pubkey-6479f160");
+}
+
+#[test]
+fn rpm_6_names_a_key_by_its_whole_fingerprint() {
+    check_rpm("gpg-pubkey-175987f000ec9e51abf4baa6bec062af6479f160");
+}
+
+fn check_rpm(package: &str) {
     let check = |[in_file, published, later]: [&str; 3], expected: &str, after_all: Vec<OpenPgpKey>| {
         let mut host = node(published);
         host.file("/k", in_file)
             .file(RPM_KEYS, EXPIRED)
             .file("/srv/v1.34/repodata/repomd.xml.key", published);
-        host.file("/srv/v1.36/repodata/repomd.xml.key", later);
+        host.file("/srv/v1.36/repodata/repomd.xml.key", later).file(RPM_PACKAGE, package);
         let entries =
             SourceEntry::parse_all(Path::new("k.repo"), "[k]\nbaseurl=file:///srv/v1.34\ngpgkey=file:///k\n");
         let testbed = Testbed::new(host);
@@ -356,7 +367,7 @@ fn rpm_gets_the_renewed_key_and_no_other() {
     );
     check(
         [EXPIRED, OTHER, RENEWED],
-        "/k && rpm --erase --allmatches gpg-pubkey-6479f160 && rpm --import Release.key",
+        &format!("/k && rpm --erase --allmatches {package} && rpm --import Release.key"),
         keys(EXPIRED),
     );
 }
