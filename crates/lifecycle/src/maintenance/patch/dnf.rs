@@ -26,13 +26,12 @@ pub(super) fn installed_version(host: &dyn Observe, name: &str) -> Result<String
 /// Tries `dnf upgrade` with these arguments, and returns the packages that it would leave out because of their dependencies.
 pub(super) fn skipped(host: &dyn Observe, words: &[String]) -> Result<Vec<String>, HostError> {
     let answer = host.query(Query::DnfUpgradeTrial(words))?;
-    // A transaction that was declined has the same status as an error, but only it has a table.
-    let Some((table, _)) = answer.stdout.split_once("\nTransaction Summary") else {
-        return if answer.success {
-            Ok(Vec::new())
-        } else {
-            Err(failure(&format!("dnf upgrade {}", words.join(" ")), answer))
-        };
+    // A transaction that was declined has the same status as an error, but only it has a summary. If dnf 5 skips all updates, it
+    // prints their table without a summary, and succeeds.
+    let table = match answer.stdout.split_once("\nTransaction Summary") {
+        Some((table, _)) => table,
+        None if answer.success => &answer.stdout,
+        None => return Err(failure(&format!("dnf upgrade {}", words.join(" ")), answer)),
     };
     // A row begins with a space. An older update of a skipped package may be in both parts.
     let names = |part: &str| -> Vec<String> {

@@ -343,6 +343,18 @@ mod tests {
     }
 
     #[test]
+    fn dnf_5_has_nothing_to_do_if_it_skips_the_only_update() {
+        let words = ["needy", "--exclude=containerd.io"].map(String::from);
+        let tried = "Package Arch   Version Repository      Size\nSkipping packages with broken dependencies:\n \
+            needy  noarch 2-1     d           29.0   B\n\nNothing to do.\n";
+        let mut host = FakeHost::ready();
+        host.says("DnfUpdates", exited(100, "containerd.io.x86_64 2.2.1-1 d\nneedy.noarch 2-1 d\n"))
+            .says(&format!("{:?}", Query::DnfUpgradeTrial(&words)), exited(0, tried));
+        let updates = Updates::of_dnf(&host, "containerd.io\t2.2.1-1\nneedy\t2-1\n", false).unwrap();
+        assert_eq!([names(&updates.chosen), names(&updates.held)], ["", "containerd.io needy"]);
+    }
+
+    #[test]
     fn kubernetes_the_runtime_and_held_packages_wait() {
         let read = |text: &str| parse_all(PackageManager::Apt, text);
         let choose = |with_runtime| Updates::choose(read(FREE), read(&format!("{FREE}{HELD}")), with_runtime);
