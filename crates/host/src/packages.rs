@@ -232,7 +232,13 @@ impl PackageManager {
                 ("apt-get", &["upgrade", "--simulate", "--with-new-pkgs", "--no-install-recommends"], kept)
             }
             (Self::Apt, A::ListUpdates { with_held: true, .. }) => {
-                ("apt-get", &["dist-upgrade", "--simulate", "--ignore-hold", "--no-install-recommends"], &[])
+                // apt's new solver disregards `--ignore-hold`.
+                const SOLVER: &str = "--option=APT::Solver=internal";
+                (
+                    "apt-get",
+                    &["dist-upgrade", "--simulate", "--ignore-hold", "--no-install-recommends", SOLVER],
+                    &[],
+                )
             }
             (Self::Apt, A::Update(names)) => {
                 let options = &[
@@ -318,6 +324,15 @@ mod tests {
             PackageManager::Apt.invocation(PackageAction::SimulateUpdate(&words)).line(),
             real + " --simulate"
         );
+    }
+
+    #[test]
+    fn only_the_list_with_held_updates_chooses_the_solver() {
+        let chooses = |with_held| {
+            let list = PackageManager::Apt.invocation(PackageAction::ListUpdates { with_held, kept: &[] });
+            list.line().contains("APT::Solver=internal")
+        };
+        assert_eq!([true, false].map(chooses), [true, false]);
     }
 
     #[test]
