@@ -8,6 +8,7 @@ use cluster::api::version::KubernetesVersion;
 use host::packages::PackageManager;
 use host::service::Query;
 use host::{HostError, Observe};
+use toml_edit::{DocumentMut, Item, Table};
 
 use super::service::Service;
 
@@ -30,8 +31,10 @@ pub const DPKG: &str = "/var/lib/dpkg/status";
 const AUTOMATIC: &str = "/var/lib/apt/extended_states";
 /// The places where dnf, yum and zypper can exclude packages from upgrades.
 const REPOSITORIES: [&str; 2] = ["/etc/yum.repos.d", "/etc/zypp/repos.d"];
-const EXCLUDING: [&str; 4] = ["/etc/dnf/dnf.conf", "/etc/yum.conf", VERSION_LOCKS, "/etc/zypp/locks"];
-const VERSION_LOCKS: &str = "/etc/dnf/plugins/versionlock.list";
+const EXCLUDING: [&str; 3] = ["/etc/dnf/dnf.conf", "/etc/yum.conf", "/etc/zypp/locks"];
+/// The files of `dnf versionlock`.
+const LOCKS_OF_DNF_4: &str = "/etc/dnf/plugins/versionlock.list";
+const LOCKS_OF_DNF_5: &str = "/etc/dnf/versionlock.toml";
 /// Has a file `NAME.list` with the paths of each package.
 const DPKG_LISTS: &str = "/var/lib/dpkg/info";
 const DIVERSIONS: &str = "/var/lib/dpkg/diversions";
@@ -171,11 +174,29 @@ pub fn diverted(host: &dyn Observe) -> Result<Vec<PathBuf>, HostError> {
     Ok(text.lines().collect::<Vec<_>>().chunks(3).filter_map(own).collect())
 }
 
-/// The Kubernetes packages that dnf's plugin versionlock holds.
+/// The Kubernetes packages that `dnf versionlock` holds at one version.
 pub fn version_locked(host: &dyn Observe) -> Result<Vec<String>, HostError> {
-    let locks = host.read(Path::new(VERSION_LOCKS))?.unwrap_or_default();
-    let names: BTreeSet<String> = String::from_utf8_lossy(&locks).lines().flat_map(excluded).collect();
+    let load =
+        |path| host.read(Path::new(path)).map(|content| host::text::lossy(&content.unwrap_or_default()));
+    let mut names: BTreeSet<String> = load(LOCKS_OF_DNF_4)?.lines().flat_map(excluded).collect();
+    let locks: DocumentMut = load(LOCKS_OF_DNF_5)?.parse().map_err(|error: toml_edit::TomlError| {
+        HostError::file("read", LOCKS_OF_DNF_5, io::Error::other(error.message().to_owned()))
+    })?;
+    // `dnf versionlock exclude` writes the comparator `!=`, which lets other updates pass.
+    let is_one_version =
+        |it: &Table| text_in(it, "key") == Some("evr") && text_in(it, "comparator") == Some("=");
+    let holding = tables_in(&locks, "packages").filter(|it| tables_in(it, "conditions").any(is_one_version));
+    let is_of_kubernetes = |name: &&str| KUBERNETES.contains(name) || COMPANIONS.contains(name);
+    names.extend(holding.filter_map(|it| text_in(it, "name")).filter(is_of_kubernetes).map(str::to_owned));
     Ok(names.into_iter().collect())
+}
+
+fn tables_in<'t>(table: &'t Table, key: &str) -> impl Iterator<Item = &'t Table> {
+    table.get(key).and_then(Item::as_array_of_tables).into_iter().flatten()
+}
+
+fn text_in<'t>(table: &'t Table, key: &str) -> Option<&'t str> {
+    table.get(key)?.as_str()
 }
 
 /// rpm lists every trusted key as a package of this name. Only the versions differ.
@@ -271,7 +292,7 @@ fn held_by_rpm(host: &dyn Observe) -> Result<Vec<String>, HostError> {
         let names = host.list(directory)?.unwrap_or_default();
         files.extend(names.iter().map(|name| directory.join(name)));
     }
-    let mut held = Vec::new();
+    let mut held = version_locked(host)?;
     for file in files {
         let text = host.read(&file)?.unwrap_or_default();
         held.extend(String::from_utf8_lossy(&text).lines().flat_map(excluded));
@@ -346,6 +367,23 @@ mod tests {
         check(repository, "# exclude=kubelet\n", false);
         check("/etc/dnf/plugins/versionlock.list", "kubelet-0:1.37.0-150500.1.1.*\n", true);
         check("/etc/zypp/locks", "type: package\nsolvable_name: kubelet\n", true);
+    }
+
+    #[test]
+    fn only_a_lock_of_dnf_5_on_one_version_holds_a_package() {
+        let lock = |name: &str, comparator: &str| {
+            format!(
+                "[[packages]]\nname = \"{name}\"\n\n[[packages.conditions]]\nkey = \"evr\"\n\
+                 comparator = \"{comparator}\"\nvalue = \"1.37.0-1\"\n\n"
+            )
+        };
+        let locks = [lock("kubelet", "="), lock("kubectl", "!="), lock("kubeadm", "<"), lock("bash", "=")];
+        let mut host = FakeHost::ready();
+        host.file(LOCKS_OF_DNF_5, format!("version = \"1.0\"\n\n{}", locks.concat()));
+        assert_eq!(version_locked(&host).unwrap(), ["kubelet"]);
+        assert_eq!(held_by_rpm(&host).unwrap(), ["kubelet"]);
+        host.file(LOCKS_OF_DNF_5, "[[packages");
+        assert!(version_locked(&host).unwrap_err().to_string().contains(LOCKS_OF_DNF_5));
     }
 
     #[test]
