@@ -64,7 +64,7 @@ impl Action {
             Self::Directory { path, mode } => format!("mkdir -p -m {mode:o} {}\n", word(path)),
             Self::Install { from, to, mode } => format!("install -m {mode:o} {} {}\n", word(from), word(to)),
             Self::Write { path, mode, content } => {
-                format!("install -m {mode:o} /dev/stdin {} <<'END'\n{content}END\n", word(path))
+                format!("{} <<'END'\n{content}END\n", write_input(*mode, path))
             }
             Self::Certificate(certificate) => certificate.shell(),
             Self::Kubeconfig(request) => kubeconfig(request),
@@ -138,6 +138,12 @@ pub(super) fn word(path: &Path) -> String {
     parts.collect::<Vec<_>>().join("*")
 }
 
+/// The command that writes its input to a file. The `install` of uutils cannot overwrite a file from a pipe.
+pub(super) fn write_input(mode: u32, path: &Path) -> String {
+    let path = word(path);
+    format!("{{ rm -f {path}; install -m {mode:o} /dev/stdin {path}; }}")
+}
+
 fn words(paths: &[PathBuf]) -> String {
     paths.iter().map(|path| word(path)).collect::<Vec<_>>().join(" ")
 }
@@ -165,4 +171,15 @@ fn kubeconfig(request: &MakeRequest) -> String {
         let _ = writeln!(shell, "kubectl --kubeconfig {} config {line}", word(&request.file));
     }
     shell
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_removed_before_it_is_written_from_a_pipe() {
+        let write = Action::Write { path: "/etc/a".into(), mode: 0o600, content: "b\n".into() };
+        assert_eq!(write.shell(), "{ rm -f /etc/a; install -m 600 /dev/stdin /etc/a; } <<'END'\nb\nEND\n");
+    }
 }

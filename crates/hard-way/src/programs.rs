@@ -9,7 +9,7 @@ use host::files::FileSpec;
 use kubeadm::Context;
 use kubeadm::actions::bundled::{self, Pin};
 
-use super::action::word;
+use super::action::{word, write_input};
 use super::error::HardWayError;
 
 /// The paths in a bundle of the programs that it has as files.
@@ -33,20 +33,20 @@ pub(super) struct Programs {
 impl Programs {
     pub fn shell(&self) -> String {
         let bundle = word(&self.bundle);
-        let to = |name: &str| word(&self.directory.join(name));
+        let write = |name: &str| write_input(MODE, &self.directory.join(name));
         let mut shell = String::new();
         for file in FILES {
             let name = file.rsplit('/').next().unwrap_or(file);
-            shell += &format!("tar -xOf {bundle} {file} | install -m {MODE:o} /dev/stdin {}\n", to(name));
+            shell += &format!("tar -xOf {bundle} {file} | {}\n", write(name));
         }
-        let (image, program) = (to("image"), to(KUBE_PROXY));
+        let (image, write_program) = (word(&self.directory.join("image")), write(KUBE_PROXY));
         shell
             + &format!(
                 "mkdir -p {image}\n\
                  tar -xOf {bundle} --wildcards 'images/*/{KUBE_PROXY}/*' | tar -xC {image}\n\
                  for layer in {image}/blobs/sha256/*; do\n    \
                      if tar -tf \"$layer\" {IN_IMAGE} >/dev/null 2>&1; then\n        \
-                         tar -xOf \"$layer\" {IN_IMAGE} | install -m {MODE:o} /dev/stdin {program}\n    \
+                         tar -xOf \"$layer\" {IN_IMAGE} | {write_program}\n    \
                      fi\ndone\n\
                  rm -r {image}\n"
             )
