@@ -10,6 +10,8 @@ pub const CERTIFICATES_DIR: &str = "/etc/kubernetes/pki";
 pub const CA_CERT_PATH: &str = "/etc/kubernetes/pki/ca.crt";
 /// Registry prefix of all images.
 pub const IMAGE_REPOSITORY: &str = "registry.k8s.io";
+/// The former default registry, which has got no images since Kubernetes 1.27.
+pub const FROZEN_IMAGE_REPOSITORY: &str = "k8s.gcr.io";
 /// Registry prefix of control-plane images of CI builds.
 pub const CI_IMAGE_REPOSITORY: &str = "gcr.io/k8s-staging-ci-images";
 /// Name of the cluster in kubeconfigs.

@@ -2,6 +2,14 @@
 //!
 //! Corresponds to the name part of `github.com/distribution/reference`.
 
+use super::defaults::{FROZEN_IMAGE_REPOSITORY, IMAGE_REPOSITORY};
+
+/// The present name of an image or a repository, if `name` is in the frozen registry.
+pub fn successor(name: &str) -> Option<String> {
+    let path = name.strip_prefix(FROZEN_IMAGE_REPOSITORY)?;
+    (path.is_empty() || path.starts_with('/')).then(|| format!("{IMAGE_REPOSITORY}{path}"))
+}
+
 /// The tag of an image: what follows the last colon, unless that is a registry's port or a digest.
 pub fn tag(image: &str) -> &str {
     let name = image.split('@').next().unwrap_or_default();
@@ -47,6 +55,15 @@ fn is_domain(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_names_in_the_frozen_registry_have_a_successor() {
+        assert_eq!(successor("k8s.gcr.io").as_deref(), Some("registry.k8s.io"));
+        assert_eq!(successor("k8s.gcr.io/etcd:3.6.5-0").as_deref(), Some("registry.k8s.io/etcd:3.6.5-0"));
+        for other in ["", "registry.k8s.io", "k8s.gcr.io.example.com", "mirror.example.com/k8s.gcr.io"] {
+            assert_eq!(successor(other), None, "{other}");
+        }
+    }
 
     #[test]
     fn repositories_are_hosts_and_lower_case_paths() {

@@ -365,6 +365,10 @@ pub enum Difference {
     /// - kubewright: warns if the cluster goes to a version of another release
     /// - why: its defaults may not fit
     NamesRelease,
+    /// - kubeadm: keeps a stored `k8s.gcr.io` as the repository of images
+    /// - kubewright: an upgrade of the cluster replaces it with `registry.k8s.io`, with a warning
+    /// - why: that registry is frozen, and has no images of supported versions
+    ReplacesFrozenRegistry,
     /// - kubeadm: replaces manifests that somebody has changed
     /// - kubewright: stops, until `--manifest-edits` says what happens to the changes
     /// - why: they would be lost

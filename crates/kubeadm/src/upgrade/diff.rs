@@ -8,6 +8,7 @@ use cluster::release::Practice;
 
 use super::cluster_config::Fetched;
 use super::error::UpgradeError;
+use super::resolve::set_target;
 use super::{cluster_config, settings};
 use crate::change::static_pods::older_than;
 use crate::config::selection::Selection;
@@ -51,8 +52,7 @@ pub async fn diff(context: Context<'_>, request: &DiffRequest) -> Result<Vec<Man
     let configured = Some(settings.diff.kubernetes_version).filter(|version| !version.is_empty());
     if let Some(version) = request.version.clone().or(configured) {
         version.parse::<KubernetesVersion>()?;
-        config.cluster.release = context.release_for(&version);
-        config.cluster.kubernetes_version = version;
+        set_target(context, &mut config.cluster, version);
     }
     let context_lines =
         request.context_lines.or(usize::try_from(settings.diff.context_lines).ok()).unwrap_or(3);

@@ -17,7 +17,7 @@ use super::policy::Unstable;
 use super::possible::{Label, Labels, PossibleUpgrade, possible_upgrades};
 use super::reach::{self, Reach};
 use super::request::CommonRequest;
-use super::resolve::former;
+use super::resolve::{former, set_target};
 use super::versions::Versions;
 use super::{cluster_config, corefile, settings};
 use crate::config::load::{self, LoadError};
@@ -179,8 +179,7 @@ async fn gates(
     (from, version): (KubernetesVersion, String),
     etcd: bool,
 ) -> Result<Target, UpgradeError> {
-    config.cluster.release = context.release_for(&version);
-    config.cluster.kubernetes_version.clone_from(&version);
+    set_target(context, &mut config.cluster, version.clone());
     config.patches_directory = kept_patches::directory(context)?;
     let context = Context { release: config.cluster.release, ..context };
     let former = former(context, client, &config.node_registration.name).await;

@@ -94,7 +94,11 @@ async fn configurations(
     }
     if let Some(version) = &request.version {
         let version = reach::resolve(context, version).await?;
-        config.cluster.kubernetes_version = format!("v{}", version.parse::<KubernetesVersion>()?);
+        resolve::set_target(
+            context,
+            &mut config.cluster,
+            format!("v{}", version.parse::<KubernetesVersion>()?),
+        );
     }
     newer_cluster::refuse(context, &config.cluster.kubernetes_version).map_err(LoadError::from)?;
     config.cluster.release = context.release_for(&config.cluster.kubernetes_version);

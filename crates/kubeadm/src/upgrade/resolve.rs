@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use cluster::api::component::kube_proxy;
-use cluster::api::internal::{ClusterConfiguration, InitConfiguration};
+use cluster::api::image_reference;
+use cluster::api::internal::{ClusterConfiguration, Etcd, InitConfiguration};
 use cluster::kube::Client;
 use cluster::release::Release;
 
@@ -25,7 +26,7 @@ use crate::context::event::Notice;
 use crate::context::event::upgrade::{Scope, UpgradeNotice};
 use crate::control_plane::kept_patches;
 use crate::observed::this_node;
-use crate::{Context, Difference};
+use crate::{Context, Difference, Event};
 
 /// One upgrade run, with its resolved settings.
 pub(super) struct Upgrade<'a> {
@@ -161,7 +162,69 @@ pub(super) async fn aim_at<'a>(
         let warning = kube_proxy::set_mode(&mut cluster.component_configs.kube_proxy.document, release);
         target_context.warn(warning);
     }
-    cluster.release = release;
-    cluster.kubernetes_version = version;
+    set_target(context, cluster, version);
     Ok(target_context)
+}
+
+/// Gives a stored configuration the target version, its kubeadm release, and a registry that has its images.
+pub(super) fn set_target(context: Context<'_>, cluster: &mut ClusterConfiguration, version: String) {
+    cluster.release = context.release_for(&version);
+    cluster.kubernetes_version = version;
+    if !context.does(Difference::ReplacesFrozenRegistry) {
+        return;
+    }
+    let of_etcd = match &mut cluster.etcd {
+        Etcd::Local(etcd) => Some(("etcd.local.imageRepository", &mut etcd.image.image_repository)),
+        Etcd::External(_) => None,
+    };
+    let others = [
+        ("imageRepository", &mut cluster.image_repository),
+        ("dns.imageRepository", &mut cluster.dns.image.image_repository),
+    ];
+    for (field, repository) in others.into_iter().chain(of_etcd) {
+        if let Some(successor) = image_reference::successor(repository) {
+            context.tell(Event::warning(format!(
+                "the upgrade changes {field} from {repository}, which is frozen, to {successor}; change it in your own \
+                 configuration files too, and in the mirrors of the container runtime"
+            )));
+            *repository = successor;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::api::StoredConfiguration;
+    use cluster::artifacts::images::control_plane_images;
+
+    use super::*;
+    use crate::CalledAs;
+    use crate::config::load;
+    use crate::testbed::Testbed;
+    use crate::testbed::fake_host::FakeHost;
+
+    #[test]
+    fn only_kubewright_replaces_the_frozen_registry() {
+        let check = |called_as, registry: &str, warnings: usize| {
+            let cluster = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.36.8\n\
+                imageRepository: k8s.gcr.io\ndns: {imageRepository: k8s.gcr.io/coredns}\n\
+                etcd: {local: {imageRepository: k8s.gcr.io}}\n";
+            let stored = StoredConfiguration { cluster: cluster.into(), ..StoredConfiguration::default() };
+            let mut testbed = Testbed::new(FakeHost::ready());
+            testbed.called_as = called_as;
+            let (images, _) = testbed.run(async |context| {
+                let mut cluster = load::stored(context, &stored, &mut Vec::new()).unwrap().cluster;
+                set_target(context, &mut cluster, "v1.37.3".into());
+                control_plane_images(&cluster)
+            });
+            assert!(images.iter().all(|image| image.starts_with(registry)), "{images:?}");
+            assert!(
+                images.contains(&format!("{registry}/coredns/coredns:{}", Release::nearest(37).coredns)),
+                "{images:?}"
+            );
+            assert_eq!(testbed.warnings().len(), warnings);
+        };
+        check(CalledAs::Kubewright, "registry.k8s.io", 3);
+        check(CalledAs::Kubeadm, "k8s.gcr.io", 0);
+    }
 }

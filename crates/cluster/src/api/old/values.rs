@@ -4,6 +4,7 @@ use yaml::{Node, Value};
 
 use super::Remarks;
 use crate::api::api_version::Support;
+use crate::api::defaults::{FROZEN_IMAGE_REPOSITORY, IMAGE_REPOSITORY};
 use crate::api::documents::{ConfigDocument, scalar_text};
 use crate::api::feature_gates::PUBLIC_KEYS_ECDSA;
 use crate::api::finding::Kind;
@@ -27,8 +28,8 @@ const CLUSTER: &[Kind] = &[Kind::Cluster];
 const OLD_REGISTRY: Outdated = Outdated {
     kinds: CLUSTER,
     path: &["imageRepository"],
-    value: "k8s.gcr.io",
-    becomes: Some("registry.k8s.io"),
+    value: FROZEN_IMAGE_REPOSITORY,
+    becomes: Some(IMAGE_REPOSITORY),
     remark: "k8s.gcr.io has no images since Kubernetes 1.27; replaced by registry.k8s.io",
 };
 

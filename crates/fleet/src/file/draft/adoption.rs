@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use cluster::api::ip::Subnet;
-use cluster::api::print;
+use cluster::api::{image_reference, print};
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::node::{CONTROL_PLANE_LABEL, CONTROL_PLANE_LABELS};
 use cluster::artifacts::node_labels::{REGION, ZONE};
@@ -241,6 +241,8 @@ fn difference(value: &Value, usual: &Value) -> Option<Value> {
         }
         // An empty mapping is the same as a missing one.
         (Value::Object(fields), Value::Null) if fields.is_empty() => None,
+        // The next upgrade replaces the frozen registry, and the file must not bring it back.
+        (Value::String(text), _) if image_reference::successor(text).is_some() => None,
         _ => (value != usual).then(|| value.clone()),
     }
 }

@@ -61,6 +61,18 @@ fn what_a_host_says_of_its_cluster_does_not_decide_what_runs_here() {
 }
 
 #[test]
+fn the_frozen_registry_stays_out_of_the_file() {
+    let count = |repository: &str| {
+        let stored = format!(
+            "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nimageRepository: {repository}\n"
+        );
+        let objects = Objects { version: "v1.37.0".into(), nodes: Vec::new(), documents: vec![stored] };
+        from_cluster(&objects, &Login::default()).kubeadm.len()
+    };
+    assert_eq!(["k8s.gcr.io", "mirror.example.com"].map(count), [0, 1]);
+}
+
+#[test]
 fn only_a_new_cluster_is_encrypted_by_default() {
     let mut draft = from_addresses(&["10.0.0.1".into()], &[], &Login::default());
     assert_eq!(read_back(&draft).encryption.unwrap().words(), ["enable"]);

@@ -310,13 +310,15 @@ fn warning(check: UpgradeCheck, message: String) -> Finding {
     Finding { severity: Severity::Warning, ..check.kind().finding(message) }
 }
 
-/// The part of an image that shows a user's choice. The tag of etcd also varies between patch releases of kubeadm.
-fn chosen_image(manifest: &Manifest) -> Option<&str> {
+/// The part of an image that shows a user's choice. The tag of etcd also varies between patch releases of kubeadm, and
+/// an upgrade replaces the frozen registry.
+fn chosen_image(manifest: &Manifest) -> Option<String> {
     let image = manifest.image()?;
-    match manifest.component() {
-        Component::Etcd => Some(image.strip_suffix(image_reference::tag(image)).unwrap_or(image)),
-        _ => Some(image),
-    }
+    let chosen = match manifest.component() {
+        Component::Etcd => image.strip_suffix(image_reference::tag(image)).unwrap_or(image),
+        _ => image,
+    };
+    Some(image_reference::successor(chosen).unwrap_or_else(|| chosen.into()))
 }
 
 fn is_patched(config: &InitConfiguration) -> bool {
