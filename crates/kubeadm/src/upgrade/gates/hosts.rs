@@ -14,7 +14,7 @@ use crate::upgrade::versions::System;
 /// From this minor version on, a kubelet refuses cgroup v1 unless it is configured otherwise.
 const REFUSES_CGROUP_V1: u64 = 35;
 /// Kubernetes has announced that this one needs the CRI method RuntimeConfig, which containerd has from 2.0.
-const NEEDS_RUNTIME_CONFIG: u64 = 38;
+const NEEDS_RUNTIME_CONFIG: u64 = 39;
 const NAMED: usize = 10;
 /// Hosts of one system are mostly alike, and each answer is a whole page of metrics.
 const ASKED_OF_EACH_SYSTEM: usize = 10;
@@ -125,7 +125,8 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         assert_eq!(found("v1.37.3"), ["these nodes have a kernel that v1.37.3 does not support: old"]);
-        assert!(found("v1.38.0")[0].ends_with("w09, w10, and 2 more"));
+        assert_eq!(found("v1.38.0"), ["these nodes have a kernel that v1.38.0 does not support: old"]);
+        assert!(found("v1.39.0")[0].ends_with("w09, w10, and 2 more"));
     }
 
     #[test]
