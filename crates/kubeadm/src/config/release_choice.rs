@@ -218,6 +218,20 @@ mod tests {
     }
 
     #[test]
+    fn a_later_patch_and_the_release_after_a_candidate_get_the_data_of_their_minor_version() {
+        for (version, minor) in [("v1.37.4", 37), ("v1.38.0", 38)] {
+            let mut host = FakeHost::ready();
+            let flag = ReleaseInputs { kubernetes_version: Some(version.into()), ..ReleaseInputs::default() };
+            let by_flag = choose(&host, CalledAs::Kubeadm, &flag).unwrap();
+            host.says("KubeletVersion", output(true, &format!("Kubernetes {version}\n")));
+            let by_kubelet = choose(&host, CalledAs::Kubewright, &ReleaseInputs::default()).unwrap();
+            assert_eq!([by_flag.release.version.minor, by_kubelet.release.version.minor], [minor; 2]);
+            assert!(!Release::is_beyond(&version.parse().unwrap()));
+            assert_eq!(find(version).unwrap().tag(), version);
+        }
+    }
+
+    #[test]
     fn a_kubelet_tells_its_version_by_flags_or_source() {
         let check = |info: &str, expected: Option<&str>| {
             assert_eq!(version_in(info).map(|version| version.to_string()).as_deref(), expected);

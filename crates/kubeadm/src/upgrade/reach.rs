@@ -77,5 +77,6 @@ mod tests {
         check("v1.36.3", "v1.99.0", Some("at least one minor release higher"));
         check("v1.36.3", "v1.37.0-rc.1", Some("unstable version"));
         check("v1.36.3", "v1.37.9", None);
+        check("v1.37.4", "v1.38.0", None);
     }
 }
