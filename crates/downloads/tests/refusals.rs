@@ -68,7 +68,7 @@ fn downloads_are_proven_or_refused() {
         check(name, reason, stage.kubelet(&trust, &store).unwrap_err(), &store);
         refused += 1;
     }
-    let runc = "github.com/opencontainers/runc/releases/download/v1.5.3/runc.amd64";
+    let runc = "github.com/opencontainers/runc/releases/download/v1.5.4/runc.amd64";
     let files = [(runc.to_owned(), Reply::of("something else"))].into();
     stage.server.publish(Site { files, ..Site::default() });
     let store = stage.store("pinned");

@@ -33,11 +33,10 @@ const NO_DIGESTS: &str = "its published digests are not recorded yet";
 const UNTESTED: &str = "it has not been tested yet";
 /// The newer releases that are known and not taken yet, so that only news fails the check. A row has a name from the report, a
 /// release or a whole minor version, and the reason.
-const HELD_BACK: [(&str, &str, &str); 13] = [
+const HELD_BACK: [(&str, &str, &str); 12] = [
     ("containerd", "v2.4.3", "it lacks the same fixes as the pinned release"),
     ("containerd for Windows", "v2.3.9", NO_DIGESTS),
     ("containerd for Windows", "v2.4", "it has no long-term support"),
-    ("runc", "v1.5.4", NO_DIGESTS),
     ("runc", "v1.6", UNTESTED),
     ("cni-plugins", "v1.10", UNTESTED),
     ("cni-plugins for Windows", "v1.10", UNTESTED),

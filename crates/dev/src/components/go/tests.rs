@@ -43,7 +43,7 @@ fn a_build_with_c_libraries_is_static_all_the_same() {
     let arguments = build_flags(&RUNC, &release());
     let after = |flag: &str| arguments.iter().skip_while(|argument| *argument != flag).nth(1).cloned();
     assert_eq!(after("-tags").as_deref(), Some("netgo,osusergo,seccomp"));
-    assert_eq!(after("-ldflags").as_deref(), Some("-s -w -extldflags -static -X main.version=1.5.3"));
+    assert_eq!(after("-ldflags").as_deref(), Some("-s -w -extldflags -static -X main.version=1.5.4"));
 }
 
 #[test]
