@@ -6,12 +6,15 @@ tree=$1 suite=$2 result=$3 package=$4
 command -v dpkg-scanpackages >/dev/null || apt-get install --assume-yes --quiet dpkg-dev >/dev/null
 rm -rf "$result"
 mkdir -p "$result" "$result.apt/lists/partial" "$result.apt/archives/partial"
-trap 'rm -rf "$result.apt"' EXIT
+# apt reads the keyring as an unprivileged user, who may not reach the tree.
+keyring=$(mktemp --suffix .gpg)
+trap 'rm -rf "$result.apt" "$keyring"' EXIT
 mirror=$(apt-get indextargets --format '$(CREATED_BY) $(COMPONENT) $(RELEASE) $(REPO_URI)' |
     sed -n 's/^Packages main bookworm //p' | head -n 1)
 key=$tree/usr/share/keyrings/debian-archive-keyring
 [ -e "$key.gpg" ] && key=$key.gpg || key=$key.pgp
-echo "deb [signed-by=$key] ${mirror:-http://deb.debian.org/debian} $suite main" >"$result.apt/sources.list"
+install -m 644 "$key" "$keyring"
+echo "deb [signed-by=$keyring] ${mirror:-http://deb.debian.org/debian} $suite main" >"$result.apt/sources.list"
 [ "${5:-}" != security ] || sed -i "p; s|/* $suite main|-security $suite-security main|" "$result.apt/sources.list"
 apt() {
     apt-get --quiet --assume-yes -o Dir::Etc::sourcelist="$result.apt/sources.list" -o Dir::Etc::sourceparts=- \
