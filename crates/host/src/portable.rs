@@ -4,7 +4,7 @@
 use std::ffi::OsString;
 use std::fs::{self, Metadata, Permissions};
 use std::io;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -13,6 +13,8 @@ use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
 use nix::sys::signal::{SIGINT, SigSet, SigmaskHow};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::{Errno, ioctl_fionbio};
 use rustix::process::{Pid, Signal, getuid, kill_process_group};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -75,6 +77,27 @@ pub fn spawn_without_ctrl_c(command: &mut Command) -> io::Result<Child> {
     let child = command.spawn();
     former.thread_set_mask()?;
     child
+}
+
+/// Makes reads and writes on the pipes of a program return at once.
+pub fn make_pipes_nonblocking(child: &Child) -> io::Result<()> {
+    Ok(pipes(child).into_iter().flatten().try_for_each(|pipe| ioctl_fionbio(pipe, true))?)
+}
+
+/// Waits until the standard error of a program can be read, or its input written if this process `writes`, or its output read if
+/// this process `reads`. May return earlier.
+pub fn wait_for_pipes(child: &Child, writes: bool, reads: bool, timeout: Duration) -> io::Result<()> {
+    let events = [writes.then_some(PollFlags::OUT), reads.then_some(PollFlags::IN), Some(PollFlags::IN)];
+    let awaited = |(pipe, events): (Option<_>, Option<_>)| Some(PollFd::from_borrowed_fd(pipe?, events?));
+    let mut awaited = Vec::from_iter(pipes(child).into_iter().zip(events).filter_map(awaited));
+    match poll(&mut awaited, Some(&Timespec::try_from(timeout).map_err(io::Error::other)?)) {
+        Ok(_) | Err(Errno::INTR) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn pipes(Child { stdin, stdout, stderr, .. }: &Child) -> [Option<BorrowedFd<'_>>; 3] {
+    [stdin.as_ref().map(AsFd::as_fd), stdout.as_ref().map(AsFd::as_fd), stderr.as_ref().map(AsFd::as_fd)]
 }
 
 /// Kills a program that was started [`in_own_group`], together with its children.

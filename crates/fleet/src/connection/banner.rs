@@ -47,16 +47,22 @@ impl<R: Read> Read for WithoutBanner<R> {
 
 /// Reads until the banner has ended, and returns the bytes that were read beyond it.
 fn skip_banner(pipe: &mut impl Read) -> Vec<u8> {
-    let end = format!("{END_OF_BANNER}\n").into_bytes();
-    let (mut last, mut part) = (Vec::new(), vec![0; 64 << 10]);
+    let (mut received, mut part) = (Vec::new(), vec![0; 64 << 10]);
     while let Ok(length @ 1..) = pipe.read(&mut part) {
-        last.extend_from_slice(part.get(..length).unwrap_or_default());
-        if let Some(position) = last.windows(end.len()).position(|window| window == end) {
-            return last.split_off(position + end.len());
+        received.extend_from_slice(part.get(..length).unwrap_or_default());
+        if remove_banner(&mut received) {
+            break;
         }
-        last.drain(..last.len().saturating_sub(KEPT_BYTES));
     }
-    last
+    received
+}
+
+/// Removes the banner from what a stream has had so far, and returns whether it has ended. If not, its last bytes stay.
+pub(super) fn remove_banner(received: &mut Vec<u8>) -> bool {
+    let end = format!("{END_OF_BANNER}\n").into_bytes();
+    let position = received.windows(end.len()).position(|window| window == end);
+    received.drain(..position.map_or(received.len().saturating_sub(KEPT_BYTES), |it| it + end.len()));
+    position.is_some()
 }
 
 #[cfg(test)]

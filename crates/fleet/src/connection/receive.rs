@@ -101,7 +101,7 @@ mod tests {
         let directory = place.path().display().to_string();
         let path = format!("{directory}/kubewright-1");
         let receive = receive_program(&directory, &path, expected.len() as u64, &digest(expected));
-        let session = Session::of(shell(&format!("{before}set -- '{unpack}'; {receive}"))).unwrap();
+        let mut session = Session::of(shell(&format!("{before}set -- '{unpack}'; {receive}"))).unwrap();
         let is_accepted = session.send_program(sent, TIMEOUT).is_ok();
         let lines: Vec<String> =
             std::iter::from_fn(|| session.line(TIMEOUT).ok()).map(|line| line.trim().to_owned()).collect();
@@ -123,14 +123,14 @@ mod tests {
     }
 
     /// Sends three of a file's six bytes, lets `finish` continue, and returns the contents of the files that are left.
-    fn left_after(before: &str, finish: impl FnOnce(&Session, u32)) -> Vec<Vec<u8>> {
+    fn left_after(before: &str, finish: impl FnOnce(&mut Session, u32)) -> Vec<Vec<u8>> {
         let place = tempfile::tempdir().unwrap();
         let directory = place.path().display().to_string();
         let receiver =
             shell(&format!("{before}{}", receive_file(&directory, &format!("{directory}/a b"), 6)));
-        let (process, session) = (receiver.id(), Session::of(receiver).unwrap());
-        session.send_part(b"\0\xff\n".to_vec(), &mut Pace::up_to(LARGEST_PART_BYTES)).unwrap();
-        finish(&session, process);
+        let (process, mut session) = (receiver.id(), Session::of(receiver).unwrap());
+        session.send_part(b"\0\xff\n", &mut Pace::up_to(LARGEST_PART_BYTES)).unwrap();
+        finish(&mut session, process);
         session.end(Silence::Ended);
         fs::read_dir(place.path()).unwrap().map(|file| fs::read(file.unwrap().path()).unwrap()).collect()
     }
@@ -146,14 +146,14 @@ mod tests {
 
     #[test]
     fn a_file_arrives_whole_or_not_at_all() {
-        let whole = |session: &Session, _: u32| session.send_program(b"0\n0", TIMEOUT).unwrap();
+        let whole = |session: &mut Session, _: u32| session.send_program(b"0\n0", TIMEOUT).unwrap();
         assert_eq!(left_after("", whole), [b"\0\xff\n0\n0"]);
         assert_eq!(left_after("timeout() { return 127; }; ", whole), [b"\0\xff\n0\n0"]);
         let nothing = Vec::<Vec<u8>>::new();
         assert_eq!(left_after("", |_, _| {}), nothing, "the input ends between two parts");
         assert_eq!(left_after("", |session, _| session.ask("3\na")), nothing, "it ends within a part");
         assert_eq!(left_after("", |session, _| assert!(session.finish_file(TIMEOUT).is_err())), nothing);
-        let terminate = |_: &Session, process: u32| {
+        let terminate = |_: &mut Session, process: u32| {
             assert!(Command::new("sh").args(["-c", &format!("kill {process}")]).status().unwrap().success());
         };
         assert_eq!(left_after("", terminate), nothing);

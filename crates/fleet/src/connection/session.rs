@@ -1,15 +1,11 @@
 //! A session with a process on a host: the agent, for as long as the run on this machine, or the receiver of a file.
 
-use std::io::Write;
+use std::io;
 use std::process::Child;
-use std::sync::mpsc::{Sender, channel};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::connection::agent::{HEARTBEAT_INTERVAL, LAST_PART_PREFIX, PART_PREFIX};
-use crate::connection::banner::WithoutBanner;
-use crate::connection::lines;
-use crate::connection::lines::{Complaint, Lines, Silence};
+use crate::connection::lines::{Process, Silence};
 use crate::connection::pace::Pace;
 
 /// The largest part of the program or of a request. Both go to many hosts at once, and `sshd` spends more time on a long
@@ -20,53 +16,34 @@ const PART_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// An `ssh` process that carries requests or files to a host, and answers back.
 #[derive(Debug)]
-pub(crate) struct Session {
-    child: Child,
-    /// The queue for the process's standard input. A separate thread does the blocking writes.
-    questions: Sender<Vec<u8>>,
-    answers: Lines,
-    errors: Complaint,
-}
+pub(crate) struct Session(Process);
 
 impl Session {
-    /// Takes over a child process whose output begins with a banner. Returns `None` if its standard streams are not pipes.
-    pub(crate) fn of(mut child: Child) -> Option<Self> {
-        let (errors, mut input) = (child.stderr.take()?, child.stdin.take()?);
-        let (questions, queued) = channel::<Vec<u8>>();
-        // Write errors are ignored: the caller notices an exited process when it waits for the answer.
-        thread::spawn(move || queued.into_iter().try_for_each(|bytes| input.write_all(&bytes)));
-        Some(Self {
-            questions,
-            answers: Lines::of(WithoutBanner::of(child.stdout.take()?)),
-            errors: Complaint::of(WithoutBanner::of(errors)),
-            child,
-        })
-    }
-
-    fn write(&self, bytes: impl Into<Vec<u8>>) {
-        let _ = self.questions.send(bytes.into());
+    /// Takes over a child process whose standard streams are pipes, and whose output begins with a banner.
+    pub(crate) fn of(child: Child) -> io::Result<Self> {
+        Process::of(child).map(Self)
     }
 
     /// Writes one part, waits for its acknowledgement, and adapts the pace.
-    fn write_part(&self, part: Vec<u8>, pace: &mut Pace) -> Result<(), Silence> {
+    fn write_part(&mut self, part: &[u8], pace: &mut Pace) -> Result<(), Silence> {
         let begin = Instant::now();
-        self.write(part);
+        self.0.write(part);
         self.line(PART_TIMEOUT)?;
         pace.adapt(begin.elapsed());
         Ok(())
     }
 
     /// Sends the line of a short request without waiting for the answer.
-    pub(crate) fn ask(&self, line: &str) {
-        self.write(format!("{line}\n"));
+    pub(crate) fn ask(&mut self, line: &str) {
+        self.0.write(format!("{line}\n"));
     }
 
     /// Sends a request to the agent, and returns the line of its answer. A long request is paced like a file.
-    pub(crate) fn exchange(&self, request: &str, timeout: Duration) -> Result<String, Silence> {
+    pub(crate) fn exchange(&mut self, request: &str, timeout: Duration) -> Result<String, Silence> {
         let (mut rest, mut pace) = (request, Pace::up_to(LARGEST_PART_BYTES));
         while rest.len() > pace.part_bytes() {
             let (part, later) = rest.split_at(rest.floor_char_boundary(pace.part_bytes()));
-            self.write_part(format!("{PART_PREFIX}{part}\n").into(), &mut pace)?;
+            self.write_part(format!("{PART_PREFIX}{part}\n").as_bytes(), &mut pace)?;
             rest = later;
         }
         if rest.len() < request.len() {
@@ -79,7 +56,7 @@ impl Session {
 
     /// Sends heartbeats meanwhile, because the agent expects them as soon as it has written an answer, however long that
     /// takes to arrive.
-    fn await_answer(&self, timeout: Duration, heartbeat_interval: Duration) -> Result<String, Silence> {
+    fn await_answer(&mut self, timeout: Duration, heartbeat_interval: Duration) -> Result<String, Silence> {
         let begin = Instant::now();
         loop {
             match self.line(timeout.saturating_sub(begin.elapsed()).min(heartbeat_interval)) {
@@ -90,16 +67,16 @@ impl Session {
     }
 
     /// Sends a heartbeat.
-    pub(crate) fn beat(&self) {
-        self.write("\n");
+    pub(crate) fn beat(&mut self) {
+        self.0.write("\n");
     }
 
     /// Sends the program, and waits until the host has accepted it.
-    pub(crate) fn send_program(&self, mut program: &[u8], timeout: Duration) -> Result<(), Silence> {
+    pub(crate) fn send_program(&mut self, mut program: &[u8], timeout: Duration) -> Result<(), Silence> {
         let mut pace = Pace::up_to(LARGEST_PART_BYTES);
         while !program.is_empty() {
             let (part, later) = program.split_at(program.len().min(pace.part_bytes()));
-            self.send_part(part.to_vec(), &mut pace)?;
+            self.send_part(part, &mut pace)?;
             program = later;
         }
         self.finish_file(timeout)
@@ -107,32 +84,30 @@ impl Session {
 
     /// Sends a part of a file after a line with its length, and waits for the acknowledgement. On some hosts, `head -c`
     /// would read past the end of this part if the next one had arrived.
-    pub(crate) fn send_part(&self, part: Vec<u8>, pace: &mut Pace) -> Result<(), Silence> {
-        self.write(format!("{}\n", part.len()));
+    pub(crate) fn send_part(&mut self, part: &[u8], pace: &mut Pace) -> Result<(), Silence> {
+        self.0.write(format!("{}\n", part.len()));
         self.write_part(part, pace)
     }
 
     /// Says that a file has no further part, and waits until the host has accepted the file.
-    pub(crate) fn finish_file(&self, timeout: Duration) -> Result<(), Silence> {
-        self.write("0\n");
+    pub(crate) fn finish_file(&mut self, timeout: Duration) -> Result<(), Silence> {
+        self.0.write("0\n");
         self.line(timeout).map(drop)
     }
 
-    pub(crate) fn line(&self, timeout: Duration) -> Result<String, Silence> {
-        self.answers.next(timeout)
+    pub(crate) fn line(&mut self, timeout: Duration) -> Result<String, Silence> {
+        self.0.line(timeout)
     }
 
     /// Ends the session, and returns a message that says why there was no answer.
-    pub(crate) fn end(self, silence: Silence) -> String {
-        let Self { mut child, questions, answers, errors } = self;
-        drop((questions, answers));
+    pub(crate) fn end(mut self, silence: Silence) -> String {
         match silence {
             Silence::Ended => {
-                lines::end(&mut child);
-                errors.last_lines()
+                self.0.end();
+                self.0.last_errors()
             }
             silence => {
-                lines::stop(&mut child);
+                self.0.stop();
                 silence.to_string()
             }
         }
@@ -161,7 +136,7 @@ pub(crate) mod tests {
     fn a_long_request_is_sent_in_acknowledged_parts() {
         let agent = r#"while read -r line; do case $line in
             +*) whole=$whole${line#+}; echo ;; =*) echo "$whole${line#=}" ;; ?*) echo short ;; esac; done"#;
-        let session = Session::of(shell(agent)).unwrap();
+        let mut session = Session::of(shell(agent)).unwrap();
         assert_eq!(session.exchange("\"facts\"", TIMEOUT), Ok("short\n".into()));
         let long = "+ä".repeat(20_000);
         assert!(session.exchange(&long, TIMEOUT) == Ok(format!("{long}\n")));
@@ -169,7 +144,8 @@ pub(crate) mod tests {
 
     #[test]
     fn heartbeats_continue_while_an_answer_is_under_way() {
-        let session = Session::of(shell("read -r one; read -r two; echo answer; cat >/dev/null")).unwrap();
+        let mut session =
+            Session::of(shell("read -r one; read -r two; echo answer; cat >/dev/null")).unwrap();
         let interval = Duration::from_millis(10);
         assert_eq!(session.await_answer(TIMEOUT, interval), Ok("answer\n".into()));
         assert_eq!(session.await_answer(3 * interval, interval), Err(Silence::Late));

@@ -107,8 +107,7 @@ impl SshTransport {
              read -r question; echo \"{WANTED} $unpack\"; \
              exec $sudo sh -c {receive} sh \"$unpack\""
         );
-        let session = Session::of(self.spawn(&script)?);
-        let Some(session) = session else { return Err(self.unfit("ssh has no output")) };
+        let mut session = Session::of(self.spawn(&script)?).map_err(FleetError::NoClient)?;
         session.ask(&wire::render_request(&ObserveFacts));
         let begin = Instant::now();
         let greeting = loop {
@@ -237,8 +236,8 @@ impl SshTransport {
     /// Starts another agent. The error is what `ssh` has printed.
     fn start_agent(&self) -> Result<Session, String> {
         let line = format!("echo {GREETING}; exec {}", self.line(&["cluster", "agent"]));
-        let session =
-            Session::of(self.spawn(&line).map_err(|e| e.to_string())?).ok_or("ssh has no output")?;
+        let child = self.spawn(&line).map_err(|e| e.to_string())?;
+        let mut session = Session::of(child).map_err(|e| e.to_string())?;
         loop {
             match session.line(LOGIN_TIMEOUT) {
                 Ok(line) if line.starts_with(GREETING) => return Ok(session),
@@ -264,7 +263,7 @@ impl Transport for SshTransport {
     }
 
     fn beat(&self) {
-        if let Ok(link) = self.link.try_lock()
+        if let Ok(mut link) = self.link.try_lock()
             && let Some(session) = link.session()
         {
             session.beat();
@@ -285,8 +284,9 @@ impl Transport for SshTransport {
         on_line: &mut dyn FnMut(&str),
     ) -> Result<Option<String>, FleetError> {
         self.require_agent()?;
-        let child = self.start(&format!("exec {}", self.line(&[words, &["-o", "json"]].concat())), input)?;
-        self.attend(&title(words), child, LIVENESS_CHECK_INTERVAL, COMMAND_SILENCE_TIMEOUT, |line| {
+        let process =
+            self.start(&format!("exec {}", self.line(&[words, &["-o", "json"]].concat())), input)?;
+        self.attend(&title(words), process, LIVENESS_CHECK_INTERVAL, COMMAND_SILENCE_TIMEOUT, |line| {
             on_line(line);
             Ok(())
         })
@@ -295,14 +295,16 @@ impl Transport for SshTransport {
     fn execute(&self, words: &[String], line: &(dyn Fn(&str) + Sync)) -> Result<(), FleetError> {
         let words = ShellWord::line(words.iter().map(String::as_str));
         let command = format!("{} sh {words}", self.as_root(&with_program(&self.program, SCRATCH_DIRECTORY)));
-        let mut child = self.start(&command, &[])?;
+        let mut child = self.spawn(&command)?;
+        drop(child.stdin.take());
         let (output, errors) =
             (child.stdout.take().map(WithoutBanner::of), child.stderr.take().map(WithoutBanner::of));
-        thread::scope(|scope| {
-            scope.spawn(|| errors.into_iter().for_each(|pipe| each_line(pipe, line)));
-            output.into_iter().for_each(|pipe| each_line(pipe, line));
+        let shown = thread::scope(|scope| {
+            let show_errors = || errors.into_iter().for_each(|pipe| each_line(pipe, line));
+            let started = thread::Builder::new().spawn_scoped(scope, show_errors);
+            started.map(|_| output.into_iter().for_each(|pipe| each_line(pipe, line)))
         });
-        match child.wait() {
+        match shown.and(child.wait()) {
             Ok(status) if status.success() => Ok(()),
             Ok(status) => Err(failed(&self.name, "the command", &status.to_string())),
             Err(e) => Err(failed(&self.name, "the command", &e.to_string())),
@@ -328,6 +330,7 @@ impl Transport for SshTransport {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::connection::lines::Process;
     use crate::connection::session::tests::shell;
 
     /// Returns the output of `command`, on a host whose agent is the shell script `answers`.
@@ -338,14 +341,15 @@ mod tests {
             ssh: Vec::new(),
             prefix: "",
             program: String::new(),
-            link: Mutex::new(AgentLink::new("w1", Session::of(shell(answers)))),
+            link: Mutex::new(AgentLink::new("w1", Session::of(shell(answers)).ok())),
         };
         let mut said = String::new();
         let on_line = |line: &str| {
             said.push_str(line);
             Ok(())
         };
-        let result = host.attend("it", shell(command), Duration::from_millis(20), silence_timeout, on_line);
+        let process = Process::of(shell(command)).unwrap();
+        let result = host.attend("it", process, Duration::from_millis(20), silence_timeout, on_line);
         result.map(|_| said).map_err(|e| e.to_string())
     }
 

@@ -92,6 +92,16 @@ pub fn spawn_without_ctrl_c(command: &mut Command) -> io::Result<Child> {
     in_own_group(command).spawn()
 }
 
+/// Fails: only the `cluster` commands need this, and they do not run on Windows.
+pub fn make_pipes_nonblocking(_: &Child) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+/// Fails like [`make_pipes_nonblocking`].
+pub fn wait_for_pipes(_: &Child, _writes: bool, _reads: bool, _: Duration) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
 /// Kills a program. Its children stay, because Windows cannot kill a process group.
 pub fn kill_group(child: &mut Child) -> io::Result<()> {
     child.kill()

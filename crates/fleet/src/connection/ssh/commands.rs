@@ -1,15 +1,10 @@
 //! Runs a shell's command lines on a host over SSH, and checks meanwhile that the host responds.
 
-use std::io::Write;
-use std::process::Child;
-use std::thread;
 use std::time::Duration;
 
 use super::SshTransport;
 use crate::FleetError;
-use crate::connection::banner::WithoutBanner;
-use crate::connection::lines;
-use crate::connection::lines::{Complaint, Lines, Silence};
+use crate::connection::lines::{Process, Silence};
 use crate::connection::transport::{confirm, failed};
 
 /// While a command prints nothing, the host is checked at this interval.
@@ -29,8 +24,8 @@ impl SshTransport {
             output.push_str(line);
             if output.len() < MAX_OUTPUT_BYTES { Ok(()) } else { Err(Silence::Endless) }
         };
-        let child = self.start(&format!("exec {line}"), input)?;
-        match self.attend(what, child, LIVENESS_CHECK_INTERVAL, COMMAND_SILENCE_TIMEOUT, on_line)? {
+        let process = self.start(&format!("exec {line}"), input)?;
+        match self.attend(what, process, LIVENESS_CHECK_INTERVAL, COMMAND_SILENCE_TIMEOUT, on_line)? {
             Some(said) => Err(failed(&self.name, what, &said)),
             None => Ok(output),
         }
@@ -42,16 +37,14 @@ impl SshTransport {
     pub(super) fn attend(
         &self,
         what: &str,
-        mut child: Child,
+        mut process: Process,
         check_interval: Duration,
         silence_timeout: Duration,
         mut on_line: impl FnMut(&str) -> Result<(), Silence>,
     ) -> Result<Option<String>, FleetError> {
-        let errors = child.stderr.take().map(WithoutBanner::of).map(Complaint::of);
-        let lines = child.stdout.take().map(WithoutBanner::of).map(Lines::of);
         let mut silent = Duration::ZERO;
         let result = loop {
-            match lines.as_ref().map_or(Err(Silence::Ended), |lines| lines.next(check_interval)) {
+            match process.line(check_interval) {
                 Ok(line) => {
                     silent = Duration::ZERO;
                     if let Err(silence) = on_line(&line) {
@@ -69,27 +62,23 @@ impl SshTransport {
             }
         };
         if let Err(error) = result {
-            lines::stop(&mut child);
+            process.stop();
             return Err(error);
         }
-        let said = || errors.map(Complaint::last_lines).unwrap_or_default();
-        match lines::end(&mut child) {
+        match process.end() {
             Some(0) => Ok(None),
             Some(SSH_FAILURE) | None => {
-                Err(FleetError::ConnectionLost { host: self.name.clone(), reason: said() })
+                Err(FleetError::ConnectionLost { host: self.name.clone(), reason: process.last_errors() })
             }
-            Some(_) => Ok(Some(said())),
+            Some(_) => Ok(Some(process.last_errors())),
         }
     }
 
     /// Starts a command on the host. Its input goes through standard input, so that it does not show in process lists.
-    pub(super) fn start(&self, line: &str, input: &[u8]) -> Result<Child, FleetError> {
-        let mut child = self.spawn(line)?;
-        if let Some(mut pipe) = child.stdin.take() {
-            let input = input.to_vec();
-            // A command that exits before reading all input reports its own error.
-            thread::spawn(move || _ = pipe.write_all(&input));
-        }
-        Ok(child)
+    pub(super) fn start(&self, line: &str, input: &[u8]) -> Result<Process, FleetError> {
+        let mut process = Process::of(self.spawn(line)?).map_err(FleetError::NoClient)?;
+        process.write(input);
+        process.close_input();
+        Ok(process)
     }
 }

@@ -90,8 +90,8 @@ impl AgentLink {
     }
 
     /// The session, unless it has ended.
-    pub(super) fn session(&self) -> Option<&Session> {
-        self.session.as_ref()
+    pub(super) fn session(&mut self) -> Option<&mut Session> {
+        self.session.as_mut()
     }
 
     /// Sends the line of a request, and returns the line of its answer.

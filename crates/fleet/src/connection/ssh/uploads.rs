@@ -40,7 +40,7 @@ impl SshTransport {
         let failed = |reason: &str| failed(&self.name, "copying a file", reason);
         let mut content = file.open()?;
         let receiver = self.spawn(&format!("exec {}", self.as_root(script)))?;
-        let session = Session::of(receiver).ok_or_else(|| failed("ssh has no output"))?;
+        let mut session = Session::of(receiver).map_err(FleetError::NoClient)?;
         let (mut pace, mut confirmed) = (Pace::up_to(LARGEST_PART_BYTES), Instant::now());
         let outcome = loop {
             let mut part = Vec::with_capacity(pace.part_bytes());
@@ -57,7 +57,7 @@ impl SshTransport {
             if part.is_empty() {
                 break session.finish_file(COMMAND_SILENCE_TIMEOUT);
             }
-            if let Err(silence) = session.send_part(part, &mut pace) {
+            if let Err(silence) = session.send_part(&part, &mut pace) {
                 break Err(silence);
             }
         };

@@ -12,7 +12,6 @@ use serde_json::json;
 
 use crate::FleetError;
 use crate::connection::api_access::with_kubeconfig;
-use crate::connection::lines::Complaint;
 use crate::connection::{Connection, Site, interrupt, lines};
 use crate::file::{DrainSettings, WaitCommand};
 
@@ -91,7 +90,7 @@ fn run(mut command: Command, timeout: Duration) -> Result<(), String> {
             }
         };
         output.rewind()?;
-        Ok(Err(format!("{} ({outcome})", without_secrets(&Complaint::of(output).last_lines()))))
+        Ok(Err(format!("{} ({outcome})", without_secrets(&lines::last_lines(output)))))
     };
     attempt().unwrap_or_else(|e| Err(format!("it cannot be run: {e}")))
 }
