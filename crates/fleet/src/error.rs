@@ -416,7 +416,12 @@ impl Explain for FleetError {
             Self::ConnectionLost { .. } | Self::Interrupted => {
                 "run the same command again: it resumes".into()
             }
-            Self::NoClient(_) => "install the package openssh-client".into(),
+            Self::NoClient(source) if source.kind() == io::ErrorKind::NotFound => {
+                "install the package openssh-client".into()
+            }
+            Self::NoClient(_) => {
+                "each host needs an `ssh` process; check this user's limits of processes, files and memory: ulimit -a".into()
+            }
             Self::Busy { .. } => "wait until that run has ended, then run the command again".into(),
             Self::Stale { .. } => {
                 "nothing was changed; look at the new plan, and run the command again".into()

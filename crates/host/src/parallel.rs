@@ -3,24 +3,29 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::thread;
+use std::thread::{self, Builder, Scope};
 
-/// Calls `work` for each item on at most `limit` threads, and returns the results in the order of the items.
+/// Calls `work` for each item on at most `limit` threads, and returns the results in the order of the items. If the system
+/// refuses a thread, the caller works in its place.
 pub fn in_parallel<T: Sync, R: Send>(all: &[T], limit: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let (next, results) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()));
-    thread::scope(|scope| {
-        for _ in 0..limit.min(all.len()) {
-            scope.spawn(|| {
-                loop {
-                    let number = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(one) = all.get(number) else { break };
-                    let result = work(one);
-                    results.lock().unwrap_or_else(PoisonError::into_inner).insert(number, result);
-                }
-            });
+    let work_on_rest = || {
+        loop {
+            let number = next.fetch_add(1, Ordering::Relaxed);
+            let Some(one) = all.get(number) else { break };
+            let result = work(one);
+            results.lock().unwrap_or_else(PoisonError::into_inner).insert(number, result);
         }
-    });
+    };
+    thread::scope(|scope| (0..limit.min(all.len())).for_each(|_| start(scope, work_on_rest)));
     results.into_inner().unwrap_or_else(PoisonError::into_inner).into_values().collect()
+}
+
+/// Starts `work` on a thread of the scope. If the system refuses the thread, calls `work` itself.
+pub fn start<'scope>(scope: &'scope Scope<'scope, '_>, work: impl FnOnce() + Clone + Send + 'scope) {
+    if Builder::new().spawn_scoped(scope, work.clone()).is_err() {
+        work();
+    }
 }
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ impl Deferral {
         DEFERRALS.fetch_add(1, Ordering::Relaxed);
         if let Some(&print) = PRINT.get() {
             // If the signals cannot be caught, they end the process, and the next run resumes.
-            LISTENER.call_once(|| _ = thread::spawn(move || listen(print)));
+            LISTENER.call_once(|| _ = thread::Builder::new().spawn(move || listen(print)));
         }
         Ok(Self(()))
     }
@@ -77,7 +77,7 @@ fn listen(print: fn(&str)) -> io::Result<()> {
         if is_deferred() {
             IS_REQUESTED.store(true, Ordering::Relaxed);
             // A terminal that takes no output must not keep the second signal from ending the process.
-            thread::spawn(move || print(NOTICE));
+            let _ = thread::Builder::new().spawn(move || print(NOTICE));
             next_signal().await;
         }
         process::exit(EXIT_STATUS)

@@ -5,7 +5,7 @@
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+use std::thread::{self, Builder};
 
 use super::Connection;
 use super::transport::failed;
@@ -23,21 +23,20 @@ impl Connection {
         let not_listening = |e: io::Error| failed(&self.name, "listening on this machine", &e.to_string());
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(not_listening)?;
         let (local, has_ended) = (listener.local_addr().map_err(not_listening)?, AtomicBool::new(false));
-        Ok(thread::scope(|scope| {
-            scope.spawn(|| {
-                let clients = listener
-                    .incoming()
-                    .map_while(Result::ok)
-                    .take_while(|_| !has_ended.load(Ordering::SeqCst));
-                // A client reports its own failure if the relay cannot start.
-                clients.for_each(|client| _ = self.relay(address, client));
-            });
+        let accept = || {
+            let clients =
+                listener.incoming().map_while(Result::ok).take_while(|_| !has_ended.load(Ordering::SeqCst));
+            // A client reports its own failure if the relay cannot start.
+            clients.for_each(|client| _ = self.relay(address, client));
+        };
+        thread::scope(|scope| {
+            Builder::new().spawn_scoped(scope, accept).map_err(not_listening)?;
             let result = work(local);
             has_ended.store(true, Ordering::SeqCst);
             // This wakes the thread that waits for clients.
             let _ = TcpStream::connect(local);
-            result
-        }))
+            Ok(result)
+        })
     }
 
     /// Starts to pass one client's bytes. The threads end when either side closes.
@@ -46,17 +45,17 @@ impl Connection {
         let (mut input, mut output) = (ssh.stdin.take()?, WithoutBanner::of(ssh.stdout.take()?));
         // A login script would wait for ever once it has filled this pipe.
         let mut errors = ssh.stderr.take()?;
-        thread::spawn(move || pass(&mut errors, &mut io::sink()));
-        thread::spawn(move || {
+        Builder::new().spawn(move || pass(&mut errors, &mut io::sink())).ok()?;
+        let pass_responses = move || {
+            pass(&mut output, &mut &client);
+            client.shutdown(Shutdown::Both)
+        };
+        let pass_requests = move || {
             pass(&mut requests, &mut input);
             drop(input);
             lines::end(&mut ssh);
-        });
-        thread::spawn(move || {
-            pass(&mut output, &mut &client);
-            client.shutdown(Shutdown::Both)
-        });
-        Some(())
+        };
+        Builder::new().spawn(pass_responses).and_then(|_| Builder::new().spawn(pass_requests)).ok().map(drop)
     }
 }
 
@@ -69,10 +68,10 @@ pub fn serve_relay(
     let server = TcpStream::connect(address)?;
     server.set_nodelay(true)?;
     let requests = server.try_clone()?;
-    thread::spawn(move || {
+    Builder::new().spawn(move || {
         pass(&mut input, &mut &requests);
         requests.shutdown(Shutdown::Both)
-    });
+    })?;
     pass(&mut &server, &mut output);
     Ok(())
 }

@@ -35,12 +35,13 @@ impl Fleet<'_> {
         // Heartbeats begin first: a locked host must not give up while the others are still being locked.
         let (stop, end) = mpsc::channel();
         let connections = self.connections.clone();
-        let heartbeats = thread::spawn(move || {
+        let heartbeats = thread::Builder::new().spawn(move || {
             while end.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 connections.values().for_each(Connection::beat);
             }
         });
-        let hold = Hold { stop, heartbeats: Some(heartbeats), _ctrl_c: ctrl_c };
+        let hold =
+            Hold { stop, heartbeats: Some(heartbeats.map_err(FleetError::NoClient)?), _ctrl_c: ctrl_c };
         let take = |connection: &&Connection| {
             require_free(connection.query(&LockHost { holder: holder.into() })?, &connection.name)
         };

@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::io::{self, Read, Write};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
-use std::thread;
+use std::thread::{self, Builder};
 
 use host::portable::in_own_group;
 use lifecycle::addons::manifests::without_secrets;
@@ -136,17 +136,22 @@ pub(super) fn run_with_limit(mut helm: Command, input: &str, limit: usize) -> Re
         helm.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(not_run)?;
     let (stdin, stdout, mut stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (printed, errors) = thread::scope(|scope| {
-        scope.spawn(move || stdin.map(|mut pipe| pipe.write_all(input.as_bytes())));
-        let errors = scope.spawn(move || {
+        let write = move || stdin.map(|mut pipe| pipe.write_all(input.as_bytes()));
+        let read_errors = move || {
             let errors = read_beyond(stderr.as_mut(), MANIFESTS_SIZE_LIMIT);
             stderr.map(|mut rest| io::copy(&mut rest, &mut io::sink()));
             errors
-        });
-        let printed = read_beyond(stdout, limit);
+        };
+        let errors = Builder::new().spawn_scoped(scope, read_errors);
+        let (printed, errors) =
+            match errors.and_then(|it| Builder::new().spawn_scoped(scope, write).map(|_| it)) {
+                Ok(errors) => (read_beyond(stdout, limit), Some(errors)),
+                Err(error) => (Err(error), None),
+            };
         if !printed.as_ref().is_ok_and(|bytes| bytes.len() <= limit) {
             _ = child.kill();
         }
-        (printed, errors.join().unwrap_or(Ok(Vec::new())))
+        (printed, errors.and_then(|it| it.join().ok()).unwrap_or(Ok(Vec::new())))
     });
     let (status, printed) = (child.wait().map_err(not_run)?, printed.map_err(not_run)?);
     if printed.len() > limit {
