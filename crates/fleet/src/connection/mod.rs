@@ -55,13 +55,14 @@ pub struct Connection {
 
 impl Connection {
     /// Connects, uploads this program if the host lacks it, and returns the host's facts. `sockets` is the directory
-    /// for SSH control sockets.
+    /// for SSH control sockets. `on_response` is called as soon as the login has succeeded.
     pub fn open(
         host: &HostSpec,
         sockets: &Path,
         programs: &Programs,
+        on_response: &dyn Fn(),
     ) -> Result<(Self, HostFacts), FleetError> {
-        let (ssh, facts) = SshTransport::open(host, sockets, programs)?;
+        let (ssh, facts) = SshTransport::open(host, sockets, programs, on_response)?;
         Ok((Self { name: host.name.clone(), processor: ssh.processor, transport: Box::new(ssh) }, facts))
     }
 

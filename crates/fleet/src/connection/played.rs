@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::transport::{Transport, failed, title};
 use super::{Connection, Upload};
 use crate::FleetError;
-use crate::connection::hosts::{Arrival, Fleet};
+use crate::connection::hosts::{Arrival, Fleet, Logins, dated};
 use crate::file::{ClusterFile, HostSpec};
 
 /// A response with this reason breaks the connection, so that later calls fail too.
@@ -81,16 +81,21 @@ impl<'a> Fleet<'a> {
         respond: impl Fn(&str, Call<'_>) -> Result<Value, String> + Send + Sync + 'static,
     ) -> Arrival<'a> {
         let (respond, off) = (Arc::new(respond), Mutex::new(BTreeSet::new()));
-        let open = |host: &HostSpec| {
+        let open = |host: &HostSpec, _: &dyn Fn()| {
             let (name, respond) = (host.name.clone(), respond.clone());
             let connection = Connection::played(&host.name, move |call| respond(&name, call));
             let facts = connection.query(&ObserveFacts);
             if facts.as_ref().is_err_and(|error| error.to_string().contains(OFF)) {
                 off.lock().unwrap().insert(host.name.clone());
             }
-            facts.map(|facts| (connection, facts))
+            facts.map(|facts| (connection, dated(facts)))
         };
-        Self::connect_with(file, skipped, &open, &|host| off.lock().unwrap().contains(&host.name))
+        let is_unresponsive = &|host: &HostSpec| off.lock().unwrap().contains(&host.name);
+        Self::connect_with(
+            file,
+            skipped,
+            &Logins { open: &open, is_unresponsive, stall_timeout: Duration::MAX },
+        )
     }
 }
 

@@ -10,11 +10,11 @@ use super::way;
 use crate::connection::lines;
 use crate::file::HostSpec;
 
-/// `ssh` uses the first value of an option, so these override those of the cluster file and of the user. The timeout is short,
-/// because a server that has just refused a login responds at once.
+/// `ssh` uses the first value of an option, so these override those of the cluster file and of the user. The probe of a stalled
+/// login ends together with that login.
 const OPTIONS: [&str; 12] = [
     "-oIgnoreUnknown=*",
-    "-oConnectTimeout=5",
+    "-oConnectTimeout=8",
     "-oConnectionAttempts=1",
     "-oControlPath=none",
     "-oPreferredAuthentications=none",

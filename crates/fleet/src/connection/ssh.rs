@@ -75,6 +75,7 @@ impl SshTransport {
         host: &HostSpec,
         sockets: &Path,
         programs: &Programs,
+        on_response: &dyn Fn(),
     ) -> Result<(Self, HostFacts), FleetError> {
         let mut this = Self {
             name: host.name.clone(),
@@ -84,14 +85,19 @@ impl SshTransport {
             program: String::new(),
             link: Mutex::new(AgentLink::new(&host.name, None)),
         };
-        let facts = this.greet(programs, &programs.first)?;
+        let facts = this.greet(programs, &programs.first, on_response)?;
         Ok((this, facts))
     }
 
     /// Checks that the host is usable, uploads this program if it is missing, starts the agent and asks for the facts.
     /// All of that happens in one SSH session, because each session costs time on both machines. Nothing is written
     /// until the host has passed the checks.
-    fn greet(&mut self, programs: &Programs, program: &Upload) -> Result<HostFacts, FleetError> {
+    fn greet(
+        &mut self,
+        programs: &Programs,
+        program: &Upload,
+        on_response: &dyn Fn(),
+    ) -> Result<HostFacts, FleetError> {
         self.program = format!("{DIRECTORY}/{PROGRAM_PREFIX}{}", program.digest);
         let (path, length) = (&self.program, program.length);
         let is_there = ShellWord::new(&is_there(path, length, &program.digest));
@@ -127,6 +133,7 @@ impl SshTransport {
                 }
             }
         };
+        on_response();
         let mut words = greeting.split_whitespace();
         self.prefix = if words.next() == Some("0") { "" } else { "sudo -n " };
         let (fitting, processor) = programs.for_machine(&self.name, words.next().unwrap_or_default())?;
@@ -140,7 +147,7 @@ impl SshTransport {
                 ));
             }
             self.processor = processor;
-            return self.greet(programs, fitting);
+            return self.greet(programs, fitting, on_response);
         }
         let answer_timeout = ObserveFacts::TIMEOUT;
         let mut line = session.line(answer_timeout);

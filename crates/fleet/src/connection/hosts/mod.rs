@@ -1,5 +1,7 @@
 //! Connects to all hosts of a cluster file, and gathers their facts.
 
+mod logins;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -12,6 +14,8 @@ use lifecycle::agent::facts::HostFacts;
 use lifecycle::agent::requests::{ObserveFacts, ReadKubeconfig};
 use lifecycle::backup::requests::ObserveClusterUid;
 
+pub(crate) use self::logins::Logins;
+use self::logins::{FailedLogin, STALL_TIMEOUT};
 use crate::FleetError;
 use crate::connection::programs::Programs;
 use crate::connection::{Connection, interrupt, is_unresponsive};
@@ -65,44 +69,49 @@ impl<'a> Fleet<'a> {
         sockets: &Path,
         programs: &Programs,
     ) -> Arrival<'a> {
-        let open = |host: &HostSpec| Connection::open(host, sockets, programs);
-        Self::connect_with(file, skipped, &open, &|host| is_unresponsive(host, sockets))
+        let open = |host: &HostSpec, on_response: &dyn Fn()| {
+            Connection::open(host, sockets, programs, on_response).map(|(found, facts)| (found, dated(facts)))
+        };
+        let is_unresponsive = &|host: &HostSpec| is_unresponsive(host, sockets);
+        Self::connect_with(
+            file,
+            skipped,
+            &Logins { open: &open, is_unresponsive, stall_timeout: STALL_TIMEOUT },
+        )
     }
 
-    /// Like [`Self::connect`], with the functions that open one connection, and that probe a host if that has failed.
+    /// Like [`Self::connect`], with any way to log in.
     pub(crate) fn connect_with(
         file: &'a ClusterFile,
         skipped: &BTreeSet<String>,
-        open: &(impl Fn(&HostSpec) -> Result<(Connection, HostFacts), FleetError> + Sync),
-        is_unresponsive: &(dyn Fn(&HostSpec) -> bool + Sync),
+        logins: &Logins<'_, (Connection, Dated)>,
     ) -> Arrival<'a> {
-        let open = |host: &&'a HostSpec| open(host).map(|(found, facts)| (found, dated(facts)));
         let is_wanted = |host: &&HostSpec| !skipped.contains(&host.name) && !has_lost_its_address(file, host);
         let (first, others) = by_login(file.hosts.iter().filter(is_wanted));
+        let mut results = logins.run(&first, PARALLEL_QUERIES);
+        results.extend(logins.run(&others, PARALLEL_QUERIES));
+        // If `~/.ssh/config` routes all hosts through one server, it may have refused some of the concurrent logins.
+        if file.hosts.len() > SAFE_PARALLEL_LOGINS {
+            let refused =
+                results.extract_if(.., |(_, result)| result.as_ref().is_err_and(|it| !it.is_unresponsive));
+            let again = Vec::from_iter(refused.map(|(host, _)| host));
+            let patient =
+                Logins { open: logins.open, is_unresponsive: &|_| false, stall_timeout: Duration::MAX };
+            results.extend(patient.run(&again, SAFE_PARALLEL_LOGINS));
+        }
         let (mut connections, mut hosts) = (BTreeMap::new(), BTreeMap::new());
-        let mut reach = |wanted: &[&'a HostSpec], limit: usize| {
-            let opened = wanted.iter().copied().zip(in_parallel(wanted, limit, open));
-            let failed = opened.filter_map(|(host, opened)| match opened {
+        let (mut errors, mut unresponsive) = (Vec::new(), BTreeSet::new());
+        for (host, result) in results {
+            match result {
                 Ok((connection, facts)) => {
                     hosts.insert(host.name.clone(), facts);
                     connections.insert(host.name.clone(), connection);
-                    None
                 }
-                Err(e) => Some((host, e)),
-            });
-            failed.collect::<Vec<_>>()
-        };
-        let mut errors = reach(&first, PARALLEL_QUERIES);
-        errors.extend(reach(&others, PARALLEL_QUERIES));
-        let failed: Vec<&HostSpec> = errors.iter().map(|(host, _)| *host).collect();
-        let probe = |host: &&HostSpec| is_unresponsive(host).then(|| host.name.clone());
-        let unresponsive: BTreeSet<String> =
-            in_parallel(&failed, SAFE_PARALLEL_LOGINS, probe).into_iter().flatten().collect();
-        // If `~/.ssh/config` routes all hosts through one server, it may have refused some of the concurrent logins.
-        if file.hosts.len() > SAFE_PARALLEL_LOGINS {
-            let again = Vec::from_iter(failed.into_iter().filter(|host| !unresponsive.contains(&host.name)));
-            errors.retain(|(host, _)| unresponsive.contains(&host.name));
-            errors.extend(reach(&again, SAFE_PARALLEL_LOGINS));
+                Err(FailedLogin { error, is_unresponsive }) => {
+                    unresponsive.extend(is_unresponsive.then(|| host.name.clone()));
+                    errors.push((host, error));
+                }
+            }
         }
         let fleet = Self { file, connections: Arc::new(connections) };
         Arrival { fleet, hosts, errors, unresponsive, off: Vec::new() }
@@ -233,7 +242,7 @@ pub(crate) fn all<T>(results: Vec<Result<T, FleetError>>) -> Result<Vec<T>, Flee
     FleetError::join(errors).map_or(Ok(found), Err)
 }
 
-fn dated(facts: HostFacts) -> Dated {
+pub(super) fn dated(facts: HostFacts) -> Dated {
     (facts, Timestamp::now().as_second())
 }
 

@@ -187,7 +187,7 @@ fn finish_other(command: &Command<'_>, mut draft: Draft) -> Described {
 fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Described, Failure> {
     let host = HostSpec { name: address.into(), ssh: login.at(address), ..HostSpec::default() };
     let (sockets, programs) = (sockets(command)?, super::programs()?);
-    let (connection, facts) = Connection::open(&host, &sockets, &programs)?;
+    let (connection, facts) = Connection::open(&host, &sockets, &programs, &|| {})?;
     let objects = connection.query(&ReadClusterObjects).map_err(|e| {
         let mut failure = Failure::of(&e);
         let help: Vec<String> =
@@ -203,7 +203,7 @@ fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Desc
         if facts.node.as_ref() == Some(&host.name) {
             return examine(&connection);
         }
-        let (other, found) = Connection::open(host, &sockets, &programs)?;
+        let (other, found) = Connection::open(host, &sockets, &programs, &|| {})?;
         if found.node.as_ref() == Some(&host.name) && found.shares_authority(&facts) {
             examine(&other)
         } else {
