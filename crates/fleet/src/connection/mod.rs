@@ -4,6 +4,7 @@ pub mod advice;
 pub mod agent;
 pub(crate) mod api_access;
 mod banner;
+pub(crate) mod batch;
 mod c_library;
 pub mod hosts;
 pub mod interrupt;
@@ -14,6 +15,7 @@ mod pace;
 pub(crate) mod played;
 mod probe;
 pub mod programs;
+mod queue;
 mod receive;
 mod relay;
 mod session;
@@ -26,6 +28,7 @@ mod way;
 use std::path::Path;
 
 use lifecycle::agent::facts::HostFacts;
+use lifecycle::protocol::wire;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
@@ -37,6 +40,7 @@ use crate::file::HostSpec;
 use advice::Adviser;
 use operation::OperationOutput;
 pub(crate) use probe::is_unresponsive;
+use queue::RequestQueue;
 pub use relay::serve_relay;
 pub(crate) use site::Site;
 use ssh::SshTransport;
@@ -51,6 +55,7 @@ pub struct Connection {
     /// The host's architecture, by its Kubernetes name.
     pub(crate) processor: &'static str,
     transport: Box<dyn Transport>,
+    queue: RequestQueue,
 }
 
 impl Connection {
@@ -63,7 +68,8 @@ impl Connection {
         on_response: &dyn Fn(),
     ) -> Result<(Self, HostFacts), FleetError> {
         let (ssh, facts) = SshTransport::open(host, sockets, programs, on_response)?;
-        Ok((Self { name: host.name.clone(), processor: ssh.processor, transport: Box::new(ssh) }, facts))
+        let (name, processor, queue) = (host.name.clone(), ssh.processor, RequestQueue::default());
+        Ok((Self { name, processor, transport: Box::new(ssh), queue }, facts))
     }
 
     /// Sends a request to the agent and waits for the answer, whose type the request names. If the session has ended,
@@ -87,7 +93,11 @@ impl Connection {
     /// }
     /// ```
     pub fn query<R: Served>(&self, request: &R) -> Result<R::Answer, FleetError> {
-        transport::query(&self.name, &*self.transport, request)
+        if !R::IS_CONCURRENT {
+            return transport::query(&self.name, &*self.transport, request);
+        }
+        let send = |requests: &[String]| self.transport.exchange(requests, R::TIMEOUT);
+        transport::parse_answer::<R>(&self.name, &self.queue.exchange(wire::render_request(request), send)?)
     }
 
     /// Whether the session with the agent has not ended.

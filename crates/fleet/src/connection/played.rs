@@ -61,7 +61,7 @@ impl Connection {
     ) -> Self {
         let transport =
             Box::new(PlayedHost { name: name.into(), respond: Box::new(respond), is_open: true.into() });
-        Self { name: name.into(), processor: "amd64", transport }
+        Self { name: name.into(), processor: "amd64", transport, queue: Default::default() }
     }
 }
 
@@ -154,12 +154,15 @@ impl fmt::Debug for PlayedHost {
 }
 
 impl Transport for PlayedHost {
-    fn exchange(&self, request: &str, _: Duration) -> Result<String, FleetError> {
-        let answer = self.call(Call::Request(&serde_json::from_str(request).unwrap()));
-        if !self.is_open() {
-            return Err(self.failure("the connection", BROKEN));
-        }
-        Ok(wire::render_answer(&answer.map_err(|reason| Refusal { reason, help: None })))
+    fn exchange(&self, requests: &[String], _: Duration) -> Result<Vec<String>, FleetError> {
+        let answer = |request: &String| {
+            let answer = self.call(Call::Request(&serde_json::from_str(request).unwrap()));
+            if !self.is_open() {
+                return Err(self.failure("the connection", BROKEN));
+            }
+            Ok(wire::render_answer(&answer.map_err(|reason| Refusal { reason, help: None })))
+        };
+        requests.iter().map(answer).collect()
     }
 
     fn is_open(&self) -> bool {

@@ -4,7 +4,7 @@ use std::io;
 use std::process::Child;
 use std::time::{Duration, Instant};
 
-use crate::connection::agent::{HEARTBEAT_INTERVAL, LAST_PART_PREFIX, PART_PREFIX};
+use crate::connection::agent::{HEARTBEAT_INTERVAL, LAST_PART_PREFIX, PART_PREFIX, REQUEST_SEPARATOR};
 use crate::connection::lines::{Process, Silence};
 use crate::connection::pace::Pace;
 
@@ -38,9 +38,14 @@ impl Session {
         self.0.write(format!("{line}\n"));
     }
 
-    /// Sends a request to the agent, and returns the line of its answer. A long request is paced like a file.
-    pub(crate) fn exchange(&mut self, request: &str, timeout: Duration) -> Result<String, Silence> {
-        let (mut rest, mut pace) = (request, Pace::up_to(LARGEST_PART_BYTES));
+    /// Sends requests to the agent in one line, and returns the lines of their answers. A long line is paced like a file.
+    pub(crate) fn exchange(
+        &mut self,
+        requests: &[String],
+        timeout: Duration,
+    ) -> Result<Vec<String>, Silence> {
+        let request = &requests.join(REQUEST_SEPARATOR);
+        let (mut rest, mut pace) = (request.as_str(), Pace::up_to(LARGEST_PART_BYTES));
         while rest.len() > pace.part_bytes() {
             let (part, later) = rest.split_at(rest.floor_char_boundary(pace.part_bytes()));
             self.write_part(format!("{PART_PREFIX}{part}\n").as_bytes(), &mut pace)?;
@@ -51,7 +56,7 @@ impl Session {
         } else {
             self.ask(request);
         }
-        self.await_answer(timeout, HEARTBEAT_INTERVAL)
+        requests.iter().map(|_| self.await_answer(timeout, HEARTBEAT_INTERVAL)).collect()
     }
 
     /// Sends heartbeats meanwhile, because the agent expects them as soon as it has written an answer, however long that
@@ -137,9 +142,9 @@ pub(crate) mod tests {
         let agent = r#"while read -r line; do case $line in
             +*) whole=$whole${line#+}; echo ;; =*) echo "$whole${line#=}" ;; ?*) echo short ;; esac; done"#;
         let mut session = Session::of(shell(agent)).unwrap();
-        assert_eq!(session.exchange("\"facts\"", TIMEOUT), Ok("short\n".into()));
+        assert_eq!(session.exchange(&["\"facts\"".into()], TIMEOUT), Ok(vec!["short\n".into()]));
         let long = "+ä".repeat(20_000);
-        assert!(session.exchange(&long, TIMEOUT) == Ok(format!("{long}\n")));
+        assert!(session.exchange(std::slice::from_ref(&long), TIMEOUT) == Ok(vec![format!("{long}\n")]));
     }
 
     #[test]

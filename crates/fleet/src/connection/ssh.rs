@@ -261,8 +261,8 @@ impl SshTransport {
 }
 
 impl Transport for SshTransport {
-    fn exchange(&self, request: &str, timeout: Duration) -> Result<String, FleetError> {
-        self.link().exchange(request, timeout, &|| self.start_agent())
+    fn exchange(&self, requests: &[String], timeout: Duration) -> Result<Vec<String>, FleetError> {
+        self.link().exchange(requests, timeout, &|| self.start_agent())
     }
 
     fn is_open(&self) -> bool {

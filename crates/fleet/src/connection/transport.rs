@@ -14,8 +14,9 @@ use crate::connection::upload::Upload;
 
 /// Carries requests, commands and files to one host. `words` are arguments of this program, unless a method says otherwise.
 pub(super) trait Transport: Debug + Send + Sync {
-    /// Sends one line to the agent, and returns the line of its answer. Connects again if the session has ended.
-    fn exchange(&self, request: &str, timeout: Duration) -> Result<String, FleetError>;
+    /// Sends requests to the agent in one round trip, and returns the line of each answer. The timeout is for one answer.
+    /// Connects again if the session has ended.
+    fn exchange(&self, requests: &[String], timeout: Duration) -> Result<Vec<String>, FleetError>;
 
     /// Whether the session with the agent has not ended.
     fn is_open(&self) -> bool;
@@ -54,8 +55,12 @@ pub(super) fn query<R: Served>(
     transport: &dyn Transport,
     request: &R,
 ) -> Result<R::Answer, FleetError> {
-    let line = transport.exchange(&wire::render_request(request), R::TIMEOUT)?;
-    wire::parse_answer(&line).map_err(|refusal| refused(host, R::DOING, refusal))
+    parse_answer::<R>(host, &transport.exchange(&[wire::render_request(request)], R::TIMEOUT)?.concat())
+}
+
+/// Parses the line with which a host has responded to a request of this type.
+pub(super) fn parse_answer<R: Served>(host: &str, line: &str) -> Result<R::Answer, FleetError> {
+    wire::parse_answer(line).map_err(|refusal| refused(host, R::DOING, refusal))
 }
 
 /// Checks that the host responds and that no other run has taken over its cluster.

@@ -42,6 +42,7 @@ impl Request for ObserveFunctionTargets {
     type Answer = FunctionTargets;
     const NAME: &str = "function/targets";
     const DOING: &str = CHECKING;
+    const IS_CONCURRENT: bool = true;
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         let client = administrator(agent.context, None).await?;
@@ -121,6 +122,7 @@ impl Request for DeleteTrialPod {
     type Answer = ();
     const NAME: &str = "function/deletePod";
     const DOING: &str = CHECKING;
+    const IS_CONCURRENT: bool = true;
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
         self.0.delete(&administrator(agent.context, None).await?).await;

@@ -34,6 +34,9 @@ pub trait Request: Serialize + DeserializeOwned {
     const TIMEOUT: Duration = Duration::from_secs(900);
     /// Whether the agent refuses if a file could not be read. Only restores and cleanups continue.
     const AFTER_FAILED_READ: AfterFailedRead = AfterFailedRead::Stop;
+    /// Whether the agent may work on several such requests at once. Such a request waits only for the API server, and uses nothing
+    /// that the agent holds. It has the default timeout, and may be repeated.
+    const IS_CONCURRENT: bool = false;
 
     /// Carries out the request on the host.
     #[allow(async_fn_in_trait, reason = "the agent has one thread, so the future need not be `Send`")]

@@ -1,5 +1,5 @@
-//! The agent: this program as it runs on a host while another machine manages the cluster. It reads one request per
-//! line and writes one answer per line, as [`lifecycle::protocol`] describes.
+//! The agent: this program as it runs on a host while another machine manages the cluster. It reads lines of requests,
+//! and writes one line for each answer, as [`lifecycle::protocol`] describes.
 
 mod served;
 
@@ -7,7 +7,8 @@ use std::io::{BufRead, BufReader, Read};
 use std::thread;
 use std::time::Duration;
 
-use host::failed_reads::AfterFailedRead;
+use futures_util::future::join_all;
+use host::failed_reads::{AfterFailedRead, FailedRead};
 use kubeadm::{Context, Event, Reporter};
 use lifecycle::etcd::restore_notes::RestoreNotes;
 use lifecycle::protocol::{Agent, Refusal, Request, uploads, wire};
@@ -28,6 +29,10 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) const PART_PREFIX: char = '+';
 /// The prefix of the last of those lines, which the agent answers.
 pub(crate) const LAST_PART_PREFIX: char = '=';
+/// Stands between the requests of one line. JSON has this character only in its escaped form.
+pub(crate) const REQUEST_SEPARATOR: &str = "\t";
+
+type Answer = Result<Value, Refusal>;
 
 /// Discards events, because the client expects only answers on the agent's output.
 struct Quiet;
@@ -59,7 +64,8 @@ pub async fn serve(context: Context<'_>, requests: impl Read + Send + 'static, s
         } else if !line.is_empty() {
             request.push_str(line.strip_prefix(LAST_PART_PREFIX).unwrap_or(&line));
             let whole = std::mem::take(&mut request);
-            say(&format!("{}\n", wire::render_answer(&answer(&mut agent, &whole).await)));
+            answer_line(&mut agent, &whole, |answer| say(&format!("{}\n", wire::render_answer(answer))))
+                .await;
         }
     }
     if agent.has_host_lock() && !RestoreNotes::observe(agent.context).needs_uploads() {
@@ -73,21 +79,53 @@ pub async fn serve(context: Context<'_>, requests: impl Read + Send + 'static, s
     agent.end().await;
 }
 
-/// Answers one line. If a read has failed meanwhile, most requests are refused: the client would plan with the answer, and
-/// sees no warning of the agent.
-async fn answer(agent: &mut Agent<'_>, line: &str) -> Result<Value, Refusal> {
-    let request: Value = serde_json::from_str(line).map_err(|e| not_known(&e.to_string()))?;
-    // The line may contain secrets, so the refusal does not repeat it.
-    let (handler, fields) = Handler::find(&request).ok_or_else(|| not_known("no request has its name"))?;
-    let answered = (handler.answer)(agent, fields).await;
-    // Each request is an operation of its own.
-    let failed_reads = agent.context.host.failed_reads();
+/// Answers the requests of one line in their order. If all are concurrent, it works on them at once. Otherwise a refusal also stands
+/// for the requests after it, because each of them might wait for the same timeout.
+async fn answer_line(agent: &mut Agent<'_>, line: &str, say: impl Fn(&Answer)) {
+    let parse = |request| serde_json::from_str(request).map_err(|e| not_known(&e.to_string()));
+    let parsed: Vec<Result<Value, Refusal>> = line.split(REQUEST_SEPARATOR).map(parse).collect();
+    let requests = Vec::from_iter(parsed.iter().map(|request| {
+        // The line may contain secrets, so the refusal does not repeat it.
+        Handler::find(request.as_ref().map_err(Refusal::clone)?)
+            .ok_or_else(|| not_known("no request has its name"))
+    }));
+    let context = agent.context;
+    if requests.iter().all(|request| request.as_ref().is_ok_and(|(handler, _)| handler.is_concurrent)) {
+        let answers = join_all(requests.into_iter().flatten().map(|(handler, fields)| async move {
+            (handler, (handler.answer)(&mut Agent::new(context), fields).await)
+        }));
+        let (answers, failed) = (answers.await, take_failed_read(context));
+        return answers
+            .into_iter()
+            .for_each(|(handler, answer)| say(&unless_failed(handler, answer, failed.as_ref())));
+    }
+    let mut last = Ok(Value::Null);
+    for request in requests {
+        last = match last.and(request) {
+            Ok((handler, fields)) => {
+                let answer = (handler.answer)(agent, fields).await;
+                unless_failed(handler, answer, take_failed_read(context).as_ref())
+            }
+            Err(refusal) => Err(refusal),
+        };
+        say(&last);
+    }
+}
+
+/// Returns a read that has failed, and forgets all of them, because each request is an operation of its own.
+fn take_failed_read(context: Context<'_>) -> Option<FailedRead> {
+    let failed_reads = context.host.failed_reads();
     failed_reads.set_rule(AfterFailedRead::Continue);
-    match (answered, failed_reads.take().iter().find(|read| !read.is_not_text())) {
+    failed_reads.take().into_iter().find(|read| !read.is_not_text())
+}
+
+/// If a read has failed meanwhile, most requests are refused: the client would plan with the answer, and sees no warning of the agent.
+fn unless_failed(handler: &Handler, answer: Answer, failed: Option<&FailedRead>) -> Answer {
+    match (answer, failed) {
         (Ok(_), Some(failed)) if handler.after_failed_read == AfterFailedRead::Stop => {
             Err(failed.refusal().into())
         }
-        (answered, _) => answered,
+        (answer, _) => answer,
     }
 }
 

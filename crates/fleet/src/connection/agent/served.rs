@@ -85,13 +85,19 @@ type Answering<'a> = Pin<Box<dyn Future<Output = Result<Value, Refusal>> + 'a>>;
 pub(super) struct Handler {
     pub(super) name: &'static str,
     pub(super) after_failed_read: AfterFailedRead,
+    pub(super) is_concurrent: bool,
     /// Parses the fields of a request, and answers it.
     pub(super) answer: for<'a> fn(&'a mut Agent<'_>, &'a Value) -> Answering<'a>,
 }
 
 impl Handler {
     const fn of<R: Request>() -> Self {
-        Self { name: R::NAME, after_failed_read: R::AFTER_FAILED_READ, answer: answer::<R> }
+        Self {
+            name: R::NAME,
+            after_failed_read: R::AFTER_FAILED_READ,
+            is_concurrent: R::IS_CONCURRENT,
+            answer: answer::<R>,
+        }
     }
 
     pub(super) fn all() -> impl Iterator<Item = &'static Self> {

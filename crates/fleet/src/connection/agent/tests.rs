@@ -37,6 +37,25 @@ fn each_line_but_a_heartbeat_gets_one_response() {
 }
 
 #[test]
+fn the_requests_of_one_line_are_answered_up_to_the_first_refusal() {
+    let said = responses(
+        &[],
+        &["\"confirm\"\t{\"reach\":{\"targets\":[]}}\t\"reboot\"\t\"confirm\"", "\"confirm\""],
+    );
+    assert_eq!([&said[0], &said[1], &said[3], &said[4]], [NULL, "{\"Ok\":[]}\n", &said[2], NULL]);
+    assert!(said[2].starts_with(r#"{"Err":"#), "{said:?}");
+}
+
+#[test]
+fn each_concurrent_request_gets_its_own_answer() {
+    let said = responses(&[], &["{\"function/targets\":{}}\t{\"function/deletePod\":{}}"]);
+    assert!(
+        matches!(&said[..], [one, other] if one.contains("`node`") && other.contains("`name`")),
+        "{said:?}"
+    );
+}
+
+#[test]
 fn a_request_may_arrive_in_parts() {
     let lines = [r#"+{"withdraw":{"id":"ab"#, "++", r#"==ef"}}"#, "\"confirm\""];
     assert_eq!(responses(&[], &lines), ["\n", "\n", NULL, NULL]);

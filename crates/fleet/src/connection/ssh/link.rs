@@ -94,29 +94,31 @@ impl AgentLink {
         self.session.as_mut()
     }
 
-    /// Sends the line of a request, and returns the line of its answer.
+    /// Sends requests together, and returns the lines of their answers.
     pub(super) fn exchange(
         &mut self,
-        request: &str,
+        requests: &[String],
         timeout: Duration,
         start: StartAgent<'_>,
-    ) -> Result<String, FleetError> {
-        let name = request.split('"').nth(1).unwrap_or_default();
-        let is_repeatable = REPEATABLE.contains(&name);
+    ) -> Result<Vec<String>, FleetError> {
+        let is_repeatable = requests.iter().all(|request| REPEATABLE.contains(&name_of(request)));
         if self.session.is_none() {
             self.reconnect(start)?;
         } else if !is_repeatable {
             self.require_agent(start)?;
         }
-        let mut answer = self.send(request, timeout);
-        if is_repeatable && matches!(answer, Err((Silence::Ended, _))) {
+        let mut answers = self.send(requests, timeout);
+        if is_repeatable && matches!(answers, Err((Silence::Ended, _))) {
             self.reconnect(start)?;
-            answer = self.send(request, timeout);
+            answers = self.send(requests, timeout);
         }
-        match answer {
-            Ok(answer) => {
-                self.note_holdings(name, request, &answer);
-                Ok(answer)
+        match answers {
+            Ok(answers) => {
+                requests
+                    .iter()
+                    .zip(&answers)
+                    .for_each(|(request, answer)| self.note_holdings(request, answer));
+                Ok(answers)
             }
             Err((Silence::Endless, reason)) => Err(failed(&self.host, "the connection", &reason)),
             Err((_, reason)) => Err(self.lost(reason)),
@@ -128,14 +130,15 @@ impl AgentLink {
         if self.session.is_some() && self.answered.elapsed().is_ok_and(|age| age < HEARTBEAT_INTERVAL) {
             return Ok(());
         }
-        self.exchange(&wire::render_request(&ConfirmClusterLock), ConfirmClusterLock::TIMEOUT, start)
+        self.exchange(&[wire::render_request(&ConfirmClusterLock)], ConfirmClusterLock::TIMEOUT, start)
             .map(drop)
     }
 
     /// A failure ends the session, or a late answer would be taken for the answer to the next request.
-    fn send(&mut self, request: &str, timeout: Duration) -> Result<String, (Silence, String)> {
+    fn send(&mut self, requests: &[String], timeout: Duration) -> Result<Vec<String>, (Silence, String)> {
         let sent = SystemTime::now();
-        let answer = self.session().map_or(Err(Silence::Ended), |session| session.exchange(request, timeout));
+        let answer =
+            self.session().map_or(Err(Silence::Ended), |session| session.exchange(requests, timeout));
         answer.inspect(|_| self.answered = sent).map_err(|silence| (silence, self.end(silence)))
     }
 
@@ -145,7 +148,8 @@ impl AgentLink {
     }
 
     /// Remembers what the agent holds after it has answered this request.
-    fn note_holdings(&mut self, name: &str, request: &str, answer: &str) {
+    fn note_holdings(&mut self, request: &str, answer: &str) {
+        let name = name_of(request);
         let new_holder = || {
             wire::parse_answer::<()>(answer).ok()?;
             Some(serde_json::from_str::<Value>(request).ok()?[name]["holder"].as_str()?.to_owned())
@@ -195,9 +199,10 @@ impl AgentLink {
         own: &str,
         place: String,
     ) -> Result<(), FleetError> {
-        let answer =
-            self.send(&wire::render_request(request), R::TIMEOUT).map_err(|(_, reason)| self.lost(reason))?;
-        match wire::parse_answer::<R::Answer>(&answer) {
+        let answer = self
+            .send(&[wire::render_request(request)], R::TIMEOUT)
+            .map_err(|(_, reason)| self.lost(reason))?;
+        match wire::parse_answer::<R::Answer>(&answer.concat()) {
             Ok(None) => Ok(()),
             Ok(Some(holder)) if holder == own => {
                 Err(self.lost("the agent of the earlier connection is still running".into()))
@@ -210,6 +215,10 @@ impl AgentLink {
     fn lost(&self, reason: String) -> FleetError {
         FleetError::ConnectionLost { host: self.host.clone(), reason }
     }
+}
+
+fn name_of(request: &str) -> &str {
+    request.split('"').nth(1).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -232,7 +241,8 @@ mod tests {
     }
 
     fn ask(link: &mut AgentLink, request: &str, start: StartAgent<'_>) -> Result<String, FleetError> {
-        link.exchange(request, Duration::from_secs(60), start).map(|answer| answer.trim().to_owned())
+        link.exchange(&[request.into()], Duration::from_secs(60), start)
+            .map(|answers| answers.concat().trim().to_owned())
     }
 
     /// A link whose agent has granted these requests, and has then exited.
@@ -261,6 +271,17 @@ mod tests {
         assert_eq!(ask(&mut slept, CHANGE, &|| agent(AGENT)).unwrap(), "relock confirm startUnits");
         let error = ask(&mut ended_after(&[]), CHANGE, &|| agent(AGENT)).unwrap_err();
         assert!(matches!(error, FleetError::ConnectionLost { .. }), "{error:?}");
+    }
+
+    #[test]
+    fn requests_that_travel_together_are_repeated_only_if_each_may_be() {
+        let twice = r#"read -r requests; echo one; echo two"#;
+        let exchange = |other: &str| {
+            ended_after(&[])
+                .exchange(&[FACTS.into(), other.into()], Duration::from_secs(60), &|| agent(twice))
+        };
+        assert_eq!(exchange(FACTS).unwrap(), ["one\n", "two\n"]);
+        assert!(matches!(exchange(CHANGE), Err(FleetError::ConnectionLost { .. })));
     }
 
     #[test]
