@@ -4,18 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use host::parallel::in_parallel;
 use lifecycle::addons::requests::CompareAddons;
+use lifecycle::agent::facts::HostFacts;
 use lifecycle::agent::requests::{ObserveSituation, RenewUnits};
 use lifecycle::encryption::requests::CompareEncryption;
+use lifecycle::settings::features::Features;
 use lifecycle::settings::features::requests::CompareFeatures;
-use lifecycle::settings::features::{FeatureChanges, Features};
+use lifecycle::settings::own_settings::OwnSettings;
 use lifecycle::settings::own_settings::requests::{CompareBundle, CompareOwnSettings};
-use lifecycle::settings::own_settings::{BundleChanges, OwnChanges};
 use lifecycle::settings::shared_settings::ClusterFields;
 use lifecycle::settings::shared_settings::requests::{CompareSettings, ObserveClusterFields};
 
 use crate::FleetError;
 use crate::connection::Connection;
-use crate::connection::agent::Served;
+use crate::connection::batch::Batch;
 use crate::connection::hosts::{Arrival, Dated, Fleet, PARALLEL_QUERIES, all};
 use crate::file::{HostSpec, State};
 use crate::observed::manifests::ManifestChanges;
@@ -27,134 +28,124 @@ use lifecycle::settings::KnownNode;
 use lifecycle::settings::requests::ListNodes;
 
 impl Fleet<'_> {
-    /// Gathers the state of the hosts' cluster, if there is one, and of its nodes.
+    /// Gathers the state of the hosts' cluster, if there is one, and of its nodes. Each host gets its requests in one round trip.
     pub(crate) fn survey(
         &self,
         hosts: BTreeMap<String, Dated>,
         silent: BTreeSet<String>,
     ) -> Result<FleetState, FleetError> {
-        let nodes = self.nodes(&hosts)?;
-        let (edits, without_baseline) = self.edits(&hosts)?;
-        let mut seen = FleetState {
-            nodes,
-            etcd_members: self.etcd_members(&hosts),
-            edits,
-            without_baseline,
-            prepared: self.ask_prepared(&hosts)?,
-            hosts,
-            silent,
-            ..FleetState::default()
+        let member = member(self.file, &hosts).and_then(|host| self.connections.get(&host.name));
+        let member_facts = member.and_then(|member| hosts.get(&member.name)).map(|(facts, _)| facts);
+        let batch = |(name, host): (&str, &HostSpec)| {
+            let (connection, (facts, _)) = self.connections.get(name).zip(hosts.get(name))?;
+            let mut batch = Batch::to(connection);
+            if member.is_some_and(|member| member.name == name) {
+                self.ask_cluster(&mut batch);
+            }
+            self.ask_host(&mut batch, connection, (host, facts), member_facts);
+            Some(batch)
         };
-        seen.processors = self.connections.values().map(|host| (host.name.clone(), host.processor)).collect();
-        if let Some(member) = member(self.file, &seen.hosts).and_then(|host| self.connections.get(&host.name))
-        {
-            seen.settings = member.query(&CompareSettings { wanted: self.file.kubeadm.to_vec() })?;
-            seen.cluster = self.ask_fields(member)?;
-            if self.file.backup.is_some() {
-                seen.cluster_uid = self.cluster_uid(&member.name);
-            }
-            if !self.file.addons.is_empty() {
-                seen.addons = member.query(&CompareAddons(self.file.addon_sizes()))?;
-            }
-            seen.own = self.ask_nodes(&seen.hosts, &member.name)?;
-            seen.situations = self.ask_each_node(&seen, &ObserveSituation)?;
-            seen.features = self.ask_features(&seen)?;
-            if let Some(wanted) = &self.file.encryption {
-                seen.encryption = member.query(&CompareEncryption(wanted.goal()))?;
-            }
+        let batches = Vec::from_iter(self.file.hosts_by_name().into_iter().filter_map(batch));
+        let mut seen = FleetState { silent, ..FleetState::default() };
+        let mut errors = Batch::send_all(&batches, &mut seen);
+        // If the cluster does not even list its nodes, that explains the errors of the other hosts.
+        let of_cluster =
+            member.filter(|_| seen.nodes.is_empty()).and_then(|it| errors.remove(it.name.as_str()));
+        if let Some(error) = of_cluster.or_else(|| FleetError::join(errors.into_values().collect())) {
+            return Err(error);
         }
-        let member = member(self.file, &seen.hosts).and_then(|host| self.connections.get(&host.name));
+        report_objects_once(&mut seen.edits);
+        seen.etcd_members = self.etcd_members(&hosts);
+        seen.processors = self.connections.values().map(|host| (host.name.clone(), host.processor)).collect();
+        seen.cluster_uid =
+            member.filter(|_| self.file.backup.is_some()).and_then(|it| self.cluster_uid(&it.name));
         seen.manifests = ManifestChanges::observe(self.file, member)?;
-        Ok(seen)
+        Ok(FleetState { hosts, ..seen })
+    }
+
+    /// Adds the requests about the whole cluster to the batch of the member.
+    fn ask_cluster(&self, batch: &mut Batch<'_, FleetState>) {
+        batch.add(&ListNodes, |seen, nodes| seen.nodes = nodes);
+        batch.add(&CompareSettings { wanted: self.file.kubeadm.to_vec() }, |seen, found| {
+            seen.settings = found
+        });
+        batch.add(&self.request_for_fields(), |seen, fields| seen.cluster = fields);
+        if !self.file.addons.is_empty() {
+            batch.add(&CompareAddons(self.file.addon_sizes()), |seen, found| seen.addons = found);
+        }
+        if let Some(wanted) = &self.file.encryption {
+            batch.add(&CompareEncryption(wanted.goal()), |seen, found| seen.encryption = found);
+        }
+    }
+
+    /// Adds the requests about a host itself to its batch. `member` are the facts of the member.
+    fn ask_host<'c>(
+        &self,
+        batch: &mut Batch<'c, FleetState>,
+        Connection { name, processor, .. }: &'c Connection,
+        (host, facts): (&HostSpec, &HostFacts),
+        member: Option<&HostFacts>,
+    ) {
+        let is_node = facts.node.is_some() && facts.unfinished.is_none();
+        if is_node {
+            batch.add(&ListDrift, |seen, edits| match edits {
+                Some(edits) => seen.edits.push(Edited { host: name.clone(), edits }),
+                None => seen.without_baseline.push(name.clone()),
+            });
+        }
+        if host.state != State::Present {
+            return;
+        }
+        let bundle = self.file.bundle_contents(processor);
+        if !is_node {
+            // A host that could become a node without the bundle may have been prepared from another one, or from packages.
+            if let Some(bundle) = bundle.filter(|_| facts.is_prepared_for(&self.file.kubernetes_version)) {
+                batch
+                    .add(&CompareBundle(bundle), |seen, found| _ = seen.prepared.insert(name.clone(), found));
+            }
+            return;
+        }
+        // Patches and features can contain secrets, so only the nodes of the member's cluster get them.
+        if facts.node.as_ref() != Some(name)
+            || member.is_none_or(|member| member.authority != facts.authority)
+        {
+            return;
+        }
+        // The upgrade of a node with another version installs the whole bundle anyway.
+        let bundle = bundle.filter(|bundle| facts.kubelet.as_ref() == Some(&bundle.version));
+        let settings = CompareOwnSettings(OwnSettings { bundle, ..self.file.own_settings(host) });
+        batch.add(&settings, |seen, found| _ = seen.own.insert(name.clone(), found));
+        batch.add(&ObserveSituation, |seen, found| _ = seen.situations.insert(name.clone(), found));
+        let features = self.file.features(host);
+        if features != Features::default() {
+            batch
+                .add(&CompareFeatures(features), |seen, found| _ = seen.features.insert(name.clone(), found));
+        }
     }
 
     /// Lets the timers and proxies of all nodes run this release.
     pub fn renew_units(&self, seen: &FleetState) -> Result<(), FleetError> {
-        self.ask_each_node(seen, &RenewUnits).map(drop)
-    }
-
-    /// The request has secrets, so only the nodes of the member's cluster get it.
-    fn ask_features(&self, seen: &FleetState) -> Result<BTreeMap<String, FeatureChanges>, FleetError> {
-        let nodes = self.file.hosts.iter().filter(|host| seen.own.contains_key(&host.name));
-        let wanted = nodes
-            .map(|host| (host, self.file.features(host)))
-            .filter(|(_, wanted)| *wanted != Features::default());
-        ask_each(
-            &wanted
-                .filter_map(|(host, wanted)| {
-                    Some((self.connections.get(&host.name)?, CompareFeatures(wanted)))
-                })
-                .collect::<Vec<_>>(),
-        )
-    }
-
-    /// Sends the same request to each node of the member's cluster, and returns the answers by host.
-    fn ask_each_node<R: Served<Answer: Send> + Sync>(
-        &self,
-        seen: &FleetState,
-        request: &R,
-    ) -> Result<BTreeMap<String, R::Answer>, FleetError> {
-        let nodes: Vec<&Connection> = seen.own.keys().filter_map(|name| self.connections.get(name)).collect();
-        let answers =
-            in_parallel(&nodes, PARALLEL_QUERIES, |node| Ok((node.name.clone(), node.query(request)?)));
-        Ok(all(answers)?.into_iter().collect())
+        let nodes = Vec::from_iter(seen.own.keys().filter_map(|name| self.connections.get(name)));
+        all(in_parallel(&nodes, PARALLEL_QUERIES, |node| node.query(&RenewUnits))).map(drop)
     }
 
     /// Returns the cluster's values for the fields outside the kubeadm documents.
     pub(crate) fn ask_fields(&self, member: &Connection) -> Result<ClusterFields, FleetError> {
-        member.query(&ObserveClusterFields { network: self.file.network_identity().into() })
+        member.query(&self.request_for_fields())
     }
 
-    /// Compares the bundle with the hosts that could become nodes without it. They may have been prepared from another
-    /// bundle, or from packages.
-    fn ask_prepared(
-        &self,
-        hosts: &BTreeMap<String, Dated>,
-    ) -> Result<BTreeMap<String, BundleChanges>, FleetError> {
-        let prepared = |host: &HostSpec| {
-            let (facts, _) = hosts.get(&host.name).filter(|_| host.state == State::Present)?;
-            let connection = self.connections.get(&host.name)?;
-            let is_node = facts.node.is_some() && facts.unfinished.is_none();
-            if is_node || !facts.is_prepared_for(&self.file.kubernetes_version) {
-                return None;
-            }
-            Some((connection, CompareBundle(self.file.bundle_contents(host, connection.processor)?)))
-        };
-        let asked: Vec<_> = self.file.hosts.iter().filter_map(prepared).collect();
-        ask_each(&asked)
-    }
-
-    /// Returns how each node differs from its own settings in the file. Patches can contain secrets, so only nodes of
-    /// the member's cluster are asked.
-    fn ask_nodes(
-        &self,
-        hosts: &BTreeMap<String, Dated>,
-        member: &str,
-    ) -> Result<BTreeMap<String, OwnChanges>, FleetError> {
-        let authority = hosts.get(member).map(|(facts, _)| &facts.authority);
-        let node = |host: &HostSpec| {
-            let (facts, _) = hosts.get(&host.name).filter(|_| host.state == State::Present)?;
-            let is_node = facts.node.as_ref() == Some(&host.name) && facts.unfinished.is_none();
-            let connection = self.connections.get(&host.name)?;
-            let mut settings =
-                (is_node && Some(&facts.authority) == authority).then(|| self.file.own_settings(host))?;
-            // Skip the comparison for a node of another version, because its upgrade installs the whole bundle anyway.
-            let bundle = self.file.bundle_contents(host, connection.processor);
-            settings.bundle = bundle.filter(|bundle| facts.kubelet.as_ref() == Some(&bundle.version));
-            Some((connection, CompareOwnSettings(settings)))
-        };
-        let nodes: Vec<_> = self.file.hosts.iter().filter_map(node).collect();
-        ask_each(&nodes)
+    fn request_for_fields(&self) -> ObserveClusterFields {
+        ObserveClusterFields { network: self.file.network_identity().into() }
     }
 }
 
-/// Sends each host its own request, and returns the answers by host.
-fn ask_each<R: Served<Answer: Send> + Sync>(
-    asked: &[(&Connection, R)],
-) -> Result<BTreeMap<String, R::Answer>, FleetError> {
-    let answers =
-        in_parallel(asked, PARALLEL_QUERIES, |(host, request)| Ok((host.name.clone(), host.query(request)?)));
-    Ok(all(answers)?.into_iter().collect())
+/// Keeps a change to a cluster object for the first node that reports it, and only the nodes that then have a change.
+fn report_objects_once(found: &mut Vec<Edited>) {
+    let mut reported = BTreeSet::new();
+    found.retain_mut(|edited| {
+        edited.edits.retain(|edit| edit.is_of_host() || reported.insert(edit.clone()));
+        !edited.edits.is_empty()
+    });
 }
 
 impl<'a> Arrival<'a> {
@@ -207,27 +198,5 @@ impl Fleet<'_> {
     pub fn nodes(&self, hosts: &BTreeMap<String, Dated>) -> Result<Vec<KnownNode>, FleetError> {
         let member = member(self.file, hosts).and_then(|host| self.connections.get(&host.name));
         member.map_or(Ok(Vec::new()), |member| member.query(&ListNodes))
-    }
-
-    /// Returns what others have changed on each node since its baseline was recorded. A change to a cluster object is
-    /// reported for one node only. Also returns the nodes that have no baseline.
-    fn edits(&self, hosts: &BTreeMap<String, Dated>) -> Result<(Vec<Edited>, Vec<String>), FleetError> {
-        let is_node = |(facts, _): &Dated| facts.node.is_some() && facts.unfinished.is_none();
-        let nodes = self.connections.values().filter(|it| hosts.get(&it.name).is_some_and(is_node));
-        let nodes: Vec<&Connection> = nodes.collect();
-        let ask = |node: &&Connection| Ok((node.name.clone(), node.query(&ListDrift)?));
-        let (mut found, mut without_baseline) = (Vec::new(), Vec::new());
-        for (host, edits) in all(in_parallel(&nodes, PARALLEL_QUERIES, ask))? {
-            match edits {
-                Some(edits) => found.push(Edited { host, edits }),
-                None => without_baseline.push(host),
-            }
-        }
-        let mut reported = BTreeSet::new();
-        for edited in &mut found {
-            edited.edits.retain(|edit| edit.is_of_host() || reported.insert(edit.clone()));
-        }
-        found.retain(|edited| !edited.edits.is_empty());
-        Ok((found, without_baseline))
     }
 }
