@@ -9,7 +9,6 @@ use crate::observed::Edited;
 use crate::observed::drift::Difference;
 use crate::plan::{Action, Step};
 use host::parallel::in_parallel;
-use lifecycle::agent::requests::ObserveFacts;
 use lifecycle::drift::Edit;
 use lifecycle::drift::requests::{RecordBaseline, RecordRunStart};
 use std::collections::BTreeSet;
@@ -71,16 +70,12 @@ impl Fleet<'_> {
         request: impl Fn(BTreeSet<Edit>) -> R + Sync,
     ) -> Result<(), FleetError> {
         let nodes: Vec<&Connection> = self.connections.values().collect();
+        let of_cluster: BTreeSet<&Edit> =
+            edits.iter().flat_map(|edited| &edited.edits).filter(|edit| !edit.is_of_host()).collect();
         let note = |connection: &&Connection| {
             let is_meant = |edited: &&Edited| edited.host == connection.name;
             let of_host = edits.iter().filter(is_meant).flat_map(|edited| &edited.edits);
-            let of_cluster = edits.iter().flat_map(|edited| &edited.edits).filter(|edit| !edit.is_of_host());
-            let earlier = of_host.chain(of_cluster).cloned().collect();
-            let facts = connection.query(&ObserveFacts)?;
-            match facts.node {
-                Some(_) => connection.query(&request(earlier)),
-                None => Ok(()),
-            }
+            connection.query(&request(of_host.chain(of_cluster.iter().copied()).cloned().collect()))
         };
         all(in_parallel(&nodes, PARALLEL_QUERIES, note)).map(drop)
     }

@@ -165,7 +165,7 @@ impl HostFacts {
         let host: &dyn Observe = context.host;
         let machine = host.read(Path::new("/etc/machine-id")).ok().flatten();
         let machine = machine.map(|id| format!("{MACHINE_ID}{}", String::from_utf8_lossy(&id).trim()));
-        let is_node = host.exists(KUBELET_KUBECONFIG.as_ref());
+        let is_node = is_node(host);
         let host_name = host.facts().map(|facts| facts.host_name).unwrap_or_default();
         let mut authorities = cluster_pins(host, &certificates_dir(host)).into_iter().filter(|_| is_node);
         let kubelet = host.query(Query::KubeletVersion).ok().filter(|answer| answer.success);
@@ -220,6 +220,11 @@ impl HostFacts {
             host_name,
         }
     }
+}
+
+/// Whether the machine has joined a cluster, or has begun to.
+pub(crate) fn is_node(host: &dyn Observe) -> bool {
+    host.exists(KUBELET_KUBECONFIG.as_ref())
 }
 
 fn adapters(host: &dyn Observe) -> BTreeMap<IpAddr, String> {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{DriftDecision, Edit, begin, edits, has_baseline, judge, settle};
+use crate::agent::facts::is_node;
 use crate::protocol::{Agent, Refusal, Request};
 
 /// Lists what others have changed on the host since its baseline was recorded. The answer is `None` if it has no baseline.
@@ -22,7 +23,7 @@ impl Request for ListDrift {
     }
 }
 
-/// Records that a run is starting to change the host.
+/// Records that a run is starting to change the host, if that is a node.
 #[derive(Serialize, Deserialize)]
 pub struct RecordRunStart {
     /// The drift that existed before the run.
@@ -35,11 +36,14 @@ impl Request for RecordRunStart {
     const DOING: &str = "noting what the host is like";
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
-        Ok(begin(agent.context, &self.earlier).await?)
+        if is_node(agent.context.host) {
+            begin(agent.context, &self.earlier).await?;
+        }
+        Ok(())
     }
 }
 
-/// Records the current state of the host as its baseline.
+/// Records the current state of the host as its baseline, if the host is a node.
 #[derive(Serialize, Deserialize)]
 pub struct RecordBaseline {
     /// The drift that existed before the run. It stays out of the baseline, so that it is still reported.
@@ -52,7 +56,10 @@ impl Request for RecordBaseline {
     const DOING: &str = "noting what the host is like";
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
-        Ok(settle(agent.context, &self.earlier).await?)
+        if is_node(agent.context.host) {
+            settle(agent.context, &self.earlier).await?;
+        }
+        Ok(())
     }
 }
 

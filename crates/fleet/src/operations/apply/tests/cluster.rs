@@ -233,7 +233,7 @@ impl Cluster {
                 return json!({ "token": "abcdef.0123456789abcdef", "key": (argument["is_control_plane"] == true).then_some("key") });
             }
             "withdraw" => sessions.invited_by = None,
-            "begin" => machine.facts.is_unsettled = true,
+            "begin" => machine.facts.is_unsettled = machine.facts.node.is_some(),
             "settle" => machine.facts.is_unsettled = false,
             "received" => machine.has_recorded_settings = true,
             "remember" => self.remembered_documents = argument["wanted"].clone(),
