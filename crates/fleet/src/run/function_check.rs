@@ -16,7 +16,7 @@ use lifecycle::function_check::{
 };
 use serde_json::{Value, json};
 
-use super::{HostEvent, PARALLEL_STEPS};
+use super::HostEvent;
 use crate::FleetError;
 use crate::connection::hosts::Fleet;
 use crate::connection::{Connection, interrupt};
@@ -24,6 +24,9 @@ use crate::file::State;
 
 pub(super) const CHECKING: &str = "smoke test of Pods, Services and DNS";
 pub(super) const DIAGNOSIS: &str = "kubewright doctor --with-pod (on a worker: kubewright doctor --with-pod --kubeconfig COPY-OF-ADMIN.CONF)";
+/// The number of nodes that are checked at once. By default, the controller manager handles about four Jobs a second, and the last
+/// Pod has to start well within [`STEADY_TIMEOUT`].
+const PARALLEL_CHECKS: usize = 32;
 /// If one attempt takes longer, this machine has probably slept.
 const LONGEST_ATTEMPT: Duration = Duration::from_secs(20);
 
@@ -165,7 +168,7 @@ impl Fleet<'_> {
                 .run(|| FunctionCheck::as_it_is(STEADY_TIMEOUT), &|_| {})?;
             Ok((node.name.clone(), report))
         };
-        in_parallel(nodes, PARALLEL_STEPS, observe).into_iter().collect::<Result<_, _>>().map(FormerFunction)
+        in_parallel(nodes, PARALLEL_CHECKS, observe).into_iter().collect::<Result<_, _>>().map(FormerFunction)
     }
 
     /// Fails if any node does not work at the end of an operation that breaks things midway.
@@ -185,7 +188,7 @@ impl Fleet<'_> {
         };
         let nodes = self.connected(&self.present_nodes());
         let checked =
-            in_parallel(&nodes, PARALLEL_STEPS, check).into_iter().collect::<Result<Vec<_>, _>>()?;
+            in_parallel(&nodes, PARALLEL_CHECKS, check).into_iter().collect::<Result<Vec<_>, _>>()?;
         // Only in a cluster without a Pod network is it normal that a node is not Ready.
         let has_network = checked.iter().any(|(report, _)| report.has_started_pod());
         let is_doubtful = checked.iter().any(|(_, findings)| !findings.warnings.is_empty());
