@@ -1,8 +1,9 @@
 //! `cluster patch`: its plan, and its end. The order of hosts is that of upgrades.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use host::parallel::in_parallel;
+use lifecycle::function_check::requests::ListUncheckedNodes;
 use lifecycle::maintenance::patch::{Order, PatchOutcome, Prospect};
 use lifecycle::maintenance::requests::{ForgetPatch, PlanPatch};
 use lifecycle::settings::KnownNode;
@@ -27,6 +28,20 @@ pub struct Maintenance {
 }
 
 impl Fleet<'_> {
+    /// The nodes that a patch of other nodes has to examine: an earlier run has drained them or has not seen them work again, or
+    /// somebody may be changing them.
+    pub fn nodes_in_maintenance(
+        &self,
+        hosts: &BTreeMap<String, Dated>,
+    ) -> Result<BTreeSet<String>, FleetError> {
+        let member = member(self.file, hosts).and_then(|host| self.connections.get(&host.name));
+        let unchecked =
+            member.map(|member| member.query(&ListUncheckedNodes)).transpose()?.unwrap_or_default();
+        let is_drained = |node: &KnownNode| node.is_cordoned_by_us || node.is_cordoned && node.is_ready;
+        let drained = self.nodes(hosts)?.into_iter().filter(is_drained).map(|node| node.name);
+        Ok(drained.chain(unchecked.into_keys()).collect())
+    }
+
     /// Asks the nodes what they would do. `only` limits them, unless it is empty.
     pub fn plan_patch(
         &self,
@@ -79,5 +94,51 @@ impl Fleet<'_> {
         let hosts: Vec<&Connection> = hosts.filter_map(|name| self.connections.get(name.as_ref())).collect();
         let end = |it: &&Connection| Ok(it.query(&ForgetPatch)?.map(|outcome| (it.name.clone(), outcome)));
         Ok(all(in_parallel(&hosts, PARALLEL_QUERIES, end))?.into_iter().flatten().collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use lifecycle::agent::facts::HostFacts;
+    use lifecycle::function_check::{BeforeChange, FormerWorkloads, FunctionReport};
+    use serde_json::json;
+
+    use super::*;
+    use crate::file::ClusterFile;
+
+    #[test]
+    fn drained_and_unchecked_nodes_are_in_maintenance_but_one_that_is_off_is_not() {
+        let text = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: v1.37.0\n\
+                    hosts: [{name: cp1, role: control-plane}]\n";
+        let file = ClusterFile::parse(Path::new("cluster.yaml"), text).unwrap();
+        let node = |name: &str, is_ready, is_cordoned, is_cordoned_by_us| KnownNode {
+            name: name.into(),
+            is_ready,
+            is_cordoned,
+            is_cordoned_by_us,
+            ..KnownNode::default()
+        };
+        let arrival = Fleet::played(&file, move |_, call| {
+            Ok(match call.name().as_str() {
+                "facts" => json!(HostFacts {
+                    node: Some("cp1".into()),
+                    is_control_plane: true,
+                    ..HostFacts::default()
+                }),
+                "nodes" => json!([
+                    node("ready", true, false, false),
+                    node("off", false, true, false),
+                    node("rebooting", false, true, true),
+                    node("drained", true, true, false),
+                ]),
+                _ => {
+                    json!({ "unchecked": BeforeChange { verdict: FunctionReport::default(), workloads: FormerWorkloads::default() } })
+                }
+            })
+        });
+        let found = arrival.fleet.nodes_in_maintenance(&arrival.hosts).unwrap();
+        assert_eq!(Vec::from_iter(found), ["drained", "rebooting", "unchecked"]);
     }
 }

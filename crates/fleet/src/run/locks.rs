@@ -46,9 +46,11 @@ impl Fleet<'_> {
             require_free(connection.query(&LockHost { holder: holder.into() })?, &connection.name)
         };
         // Every run locks the same machine first, whatever its name in the file, so one of two competing runs gets all
-        // hosts.
+        // hosts. Control-plane nodes are preferred, because a run may leave out workers.
         let identity = |connection: &&Connection| {
-            seen.hosts.get(&connection.name).and_then(|(facts, _)| facts.identity.iter().max().cloned())
+            seen.hosts
+                .get(&connection.name)
+                .map(|(facts, _)| (!facts.is_control_plane, facts.identity.iter().max()))
         };
         let mut connections: Vec<&Connection> = self.connections.values().collect();
         connections.sort_by_key(identity);

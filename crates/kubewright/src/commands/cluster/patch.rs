@@ -15,7 +15,9 @@ use lifecycle::maintenance::patch::RETURN_TIMEOUT;
 use serde_json::{Value, json};
 
 use super::story::Story;
-use super::{Command, Failure, Output, confirm, connect, file, holder, left_out, refuse_empty, usage, waits};
+use super::{
+    Command, Failure, Output, confirm, connect_except, file, holder, left_out, refuse_empty, usage, waits,
+};
 use crate::cli::names;
 use crate::commands::node::patch::{add_outcome, order, text};
 use crate::render;
@@ -37,7 +39,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         ));
     }
     let order = order(command, super::operands(command));
-    let (fleet, off, (mut work, hosts)) = arrive(command, &file, |fleet| {
+    let (fleet, off, (mut work, hosts)) = arrive(command, &file, &only, |fleet| {
         let hosts = fleet.facts(waits)?;
         Ok((fleet.plan_patch(&hosts, &only, &order)?, hosts))
     })?;
@@ -103,15 +105,39 @@ fn end(command: &Command<'_>, report: Value, off: &[OffWorker]) -> Result<(), Fa
     Err(failure)
 }
 
-/// Connects to all hosts, and asks them. It waits for those that an interrupted run has left rebooting. Also returns the workers that are off.
+/// Connects to the hosts that a patch of `only` needs. If those are workers, it leaves out the other workers that are not in
+/// maintenance. The downtime of a control-plane node depends on how each worker reaches the cluster.
+fn connect_for<'f>(
+    command: &Command<'_>,
+    file: &'f ClusterFile,
+    only: &[String],
+) -> Result<Arrival<'f>, Failure> {
+    let workers = BTreeSet::from_iter(file.present(Role::Worker).map(|host| &host.name));
+    let has_only_workers = !only.is_empty() && only.iter().all(|name| workers.contains(name));
+    let others = workers.into_iter().filter(|name| has_only_workers && !only.contains(name));
+    let mut skipped: BTreeSet<String> = others.cloned().collect();
+    let arrival = connect_except(command, file, &skipped)?;
+    if skipped.is_empty() {
+        return Ok(arrival);
+    }
+    match arrival.fleet.nodes_in_maintenance(&arrival.hosts) {
+        Ok(needed) if needed.is_disjoint(&skipped) => return Ok(arrival),
+        Ok(needed) => skipped.retain(|name| !needed.contains(name)),
+        Err(_) => skipped.clear(),
+    }
+    connect_except(command, file, &skipped)
+}
+
+/// Connects to the hosts, and asks them. It waits for those that an interrupted run has left rebooting. Also returns the workers that are off.
 fn arrive<'f, T>(
     command: &Command<'_>,
     file: &'f ClusterFile,
+    only: &[String],
     ask: impl Fn(&Fleet<'f>) -> Result<T, FleetError>,
 ) -> Result<(Fleet<'f>, Vec<OffWorker>, T), Failure> {
     let (begin, mut awaited) = (Instant::now(), BTreeSet::new());
     loop {
-        let mut arrival = connect(command, file)?;
+        let mut arrival = connect_for(command, file, only)?;
         let drained = leave_out_undrained(&mut arrival);
         let Arrival { fleet, hosts, errors, off, .. } = arrival;
         let (away, errors): (Vec<_>, Vec<_>) =
