@@ -39,7 +39,7 @@ use crate::etcd::utility::{self, UtilityShortage};
 use crate::function_check::FunctionReport;
 use crate::readdress::Whereabouts;
 use crate::repair::RepairPlan;
-use crate::status::Status;
+use crate::status::{Status, timeout_for_nodes};
 
 /// A container younger than this may still be starting.
 const BEGINNING: Duration = Duration::from_secs(60);
@@ -229,7 +229,10 @@ impl<'a> Look<'a> {
             async {
                 match client {
                     Some(client) => timeout(
-                        patience,
+                        timeout_for_nodes(
+                            patience,
+                            status.cluster.as_ref().map_or(0, |view| view.nodes.len()),
+                        ),
                         Objects::gather(context.host, client, status, node.as_deref(), &failed),
                     )
                     .await

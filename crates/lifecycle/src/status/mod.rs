@@ -5,7 +5,9 @@ pub mod history;
 mod members;
 mod this_host;
 
+use std::cell::Cell;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use cluster::kube::{Client, Connection};
@@ -25,11 +27,14 @@ pub use kubeadm::context::lock::Holder;
 pub use members::{Component, Node};
 pub use this_host::Certificates;
 
+/// The timeout for lists grows by its own length with so many nodes. A busy API server on two processors has needed a fifth of that.
+const NODES_IN_ONE_TIMEOUT: f64 = 500.0;
+
 /// The options of `status`.
 #[derive(Clone, Debug)]
 pub struct StatusRequest {
     pub kubeconfig: PathBuf,
-    /// The timeout for each server.
+    /// The timeout for each server. That for lists grows with the number of nodes.
     pub patience: Duration,
 }
 
@@ -87,7 +92,7 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
         Situation::observe_within(context, request.patience.max(SERVER_TIMEOUT)),
         timed(request.patience, async {
             match client {
-                Ok(client) => within(request.patience, view(&client)).await,
+                Ok(client) => view_within(request.patience, &client).await,
                 Err(reason) => Err(reason),
             }
         }),
@@ -131,7 +136,29 @@ async fn timed<T>(limit: Duration, question: impl Future<Output = T>) -> (T, boo
 }
 
 async fn within<T>(limit: Duration, look: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    timeout(limit, look).await.unwrap_or_else(|_| Err(format!("no response within {} s", limit.as_secs())))
+    timeout(limit, look).await.unwrap_or_else(|_| Err(no_response(limit)))
+}
+
+fn no_response(limit: Duration) -> String {
+    format!("no response within {} s", limit.as_secs())
+}
+
+/// The timeout for reading lists that grow with the cluster, if `patience` is that for a small one.
+pub(crate) fn timeout_for_nodes(patience: Duration, nodes: usize) -> Duration {
+    patience.mul_f64(1.0 + nodes as f64 / NODES_IN_ONE_TIMEOUT)
+}
+
+/// Each page of Nodes extends the timeout. So a large cluster is read whole, and a server that hangs is given up as early as ever.
+async fn view_within(patience: Duration, client: &Client) -> Result<ClusterView, String> {
+    let (begin, nodes) = (Instant::now(), Cell::new(0));
+    let mut viewed = pin!(view(client, || nodes.update(|count| count + 1)));
+    loop {
+        let limit = timeout_for_nodes(patience, nodes.get());
+        let Some(left) = limit.checked_sub(begin.elapsed()) else { return Err(no_response(limit)) };
+        if let Ok(view) = timeout(left, &mut viewed).await {
+            return view;
+        }
+    }
 }
 
 /// A client for the request's kubeconfig. It opens no connection yet.
@@ -153,9 +180,12 @@ async fn etcd_status(
     }
 }
 
-async fn view(client: &Client) -> Result<ClusterView, String> {
+async fn view(client: &Client, on_node: impl Fn()) -> Result<ClusterView, String> {
     let mut nodes = Vec::new();
-    let mut visit = |object: &Value| nodes.push(Node::from(object));
+    let mut visit = |object: &Value| {
+        on_node();
+        nodes.push(Node::from(object));
+    };
     let (version, network) =
         tokio::join!(client.get_raw("/version"), network::observe_with(client, &mut visit));
     let failed = |e: cluster::kube::ApiError| Diagnostic::of(&e).one_line();
@@ -167,4 +197,15 @@ async fn view(client: &Client) -> Result<ClusterView, String> {
         components,
         network,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_timeout_for_lists_grows_with_the_cluster() {
+        let seconds = |nodes| timeout_for_nodes(Duration::from_secs(5), nodes).as_secs();
+        assert_eq!([0, 10, 3000, 5000].map(seconds), [5, 5, 35, 55]);
+    }
 }
