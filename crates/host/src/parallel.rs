@@ -1,6 +1,7 @@
 //! Runs the same work for many hosts or files at once.
 
 use std::collections::BTreeMap;
+use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread::{self, Builder, Scope};
@@ -19,6 +20,17 @@ pub fn in_parallel<T: Sync, R: Send>(all: &[T], limit: usize, work: impl Fn(&T) 
     };
     thread::scope(|scope| (0..limit.min(all.len())).for_each(|_| start(scope, work_on_rest)));
     results.into_inner().unwrap_or_else(PoisonError::into_inner).into_values().collect()
+}
+
+/// Calls two functions at once, or one after the other if the system refuses a thread.
+pub fn side_by_side<A: Send, B>(first: impl Fn() -> A + Sync, second: impl FnOnce() -> B) -> (A, B) {
+    thread::scope(|scope| {
+        let (started, second) = (Builder::new().spawn_scoped(scope, &first), second());
+        (
+            started.map_or_else(|_| first(), |thread| thread.join().unwrap_or_else(|it| resume_unwind(it))),
+            second,
+        )
+    })
 }
 
 /// Starts `work` on a thread of the scope. If the system refuses the thread, calls `work` itself.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use host::ShellWord;
 use host::diagnostic::Fault;
+use host::parallel::in_parallel;
 use kubeadm::observed::workload_hold::WorkloadHold;
 use lifecycle::addons::manifests::requests::{CompareObjects, LoadInventory};
 use lifecycle::addons::manifests::{
@@ -13,17 +14,22 @@ use lifecycle::addons::requests::ObserveWorkloadHold;
 use lifecycle::settings::own_settings::Altered;
 use serde_json::Value;
 
+use super::chart_observation::{ChartObservation, ChartObserver};
 use super::cloud_controller::{ControllerSearch, provided_by};
 use super::dropped::Dropped;
 use super::helm::Release;
 use super::jobs::{has_run, must_run_again, repeated_jobs};
 use super::provided_kinds::ProvidedKinds;
+use super::release_edits::ReleaseJobs;
 use super::{EntryChange, ManifestChanges, note};
 use crate::FleetError;
 use crate::connection::Connection;
 use crate::file::{ClusterFile, ManifestEntry, State};
 use crate::observed::Note;
 use crate::observed::drift::{Difference, Kind};
+
+/// So many entries are observed at once. Each chart needs up to three runs of Helm, and keeps its objects in memory.
+const PARALLEL_CHARTS: usize = 4;
 
 /// The comparison of all entries, one after the other.
 pub(super) struct Comparison<'a> {
@@ -45,7 +51,10 @@ pub(super) struct Comparison<'a> {
 
 impl ManifestChanges {
     /// Compares the file with the cluster of `member`, or with one that is yet to be created.
-    pub(crate) fn observe(file: &ClusterFile, member: Option<&Connection>) -> Result<Self, FleetError> {
+    pub(crate) fn observe<'f>(
+        file: &'f ClusterFile,
+        member: Option<&'f Connection>,
+    ) -> Result<Self, FleetError> {
         let Some(entries) = file.manifest_entries() else { return Ok(Self::default()) };
         // No entry could become ready, and no hook of a chart could run.
         if member.map(|member| member.query(&ObserveWorkloadHold)).transpose()?.flatten().is_some() {
@@ -63,10 +72,18 @@ impl ManifestChanges {
             controller: ControllerSearch::default(),
             changes: Self::default(),
         };
-        entries
-            .iter()
-            .filter(|entry| entry.state == State::Present)
-            .try_for_each(|entry| comparison.entry(entry))?;
+        let present = Vec::from_iter(entries.iter().filter(|entry| entry.state == State::Present));
+        for group in present.chunks(PARALLEL_CHARTS) {
+            let observe = |&entry: &&'f ManifestEntry| {
+                let kubernetes_version = &file.kubernetes_version;
+                let observer =
+                    ChartObserver { member, kubernetes_version, entry, chart: entry.chart.as_ref()? };
+                Some(observer.observe(ReleaseJobs::of(&comparison.inventory, &entry.name)))
+            };
+            for (entry, observation) in group.iter().zip(in_parallel(group, PARALLEL_CHARTS, observe)) {
+                comparison.entry(entry, observation)?;
+            }
+        }
         let Comparison { inventory, wanted, blocked, controller, mut changes, .. } = comparison;
         changes.cloud_controller = controller.found;
         let Some(member) = member else { return Ok(changes) };
@@ -92,7 +109,12 @@ fn held_note() -> Note {
 }
 
 impl<'a> Comparison<'a> {
-    fn entry(&mut self, entry: &'a ManifestEntry) -> Result<(), FleetError> {
+    /// `observation` is that of the entry's chart, if it has one.
+    fn entry(
+        &mut self,
+        entry: &'a ManifestEntry,
+        observation: Option<Result<ChartObservation<'_>, FleetError>>,
+    ) -> Result<(), FleetError> {
         let recorded = self.inventory.find(&entry.name).and_then(|record| record.release.as_ref());
         let left = recorded.filter(|release| entry.chart.is_none() || release.namespace != entry.namespace());
         // A release is recorded before Helm runs, so it may never have existed.
@@ -103,8 +125,8 @@ impl<'a> Comparison<'a> {
             self.changes.faults.push(Fault::at(&entry.name, message));
             return Ok(());
         }
-        let found = match &entry.chart {
-            Some(chart) => self.chart(entry, chart)?,
+        let found = match entry.chart.as_ref().zip(observation) {
+            Some((chart, observation)) => self.chart(entry, chart, observation?)?,
             None => self.objects(entry)?,
         };
         self.changes

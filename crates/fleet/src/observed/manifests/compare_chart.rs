@@ -9,11 +9,12 @@ use lifecycle::addons::manifests::{
 };
 use serde_json::Value;
 
+use super::chart_observation::{ChartObservation, NextRevision};
 use super::compare::{Comparison, of_field};
 use super::definitions::DefinitionChanges;
 use super::helm::{HelmError, Release, is_available};
 use super::note;
-use super::release_edits::{ReleaseEdits, ReleaseJobs};
+use super::release_edits::ReleaseEdits;
 use super::rendering::ChartTarget;
 use crate::FleetError;
 use crate::connection::Connection;
@@ -27,46 +28,48 @@ impl<'a> Comparison<'a> {
         &mut self,
         entry: &'a ManifestEntry,
         chart: &Chart,
+        observation: ChartObservation<'_>,
     ) -> Result<Option<Vec<Difference>>, FleetError> {
         let release @ Release { name, namespace } = Release::of(entry);
         self.provided.insert(namespace.into());
-        let state = self.member.map(|member| member.observe_release(release)).transpose()?.flatten();
-        let Some((member, state)) = self.member.zip(state) else {
-            return self.next_revision(entry, chart, None, &[], ReleaseEdits::default()).map(Some);
+        let (member, state, of_base, edits, next) = match observation {
+            ChartObservation::Missing(next) => {
+                return self
+                    .next_revision(entry, (chart, next), None, &[], ReleaseEdits::default())
+                    .map(Some);
+            }
+            ChartObservation::Pending(ReleaseState { base, .. }) => {
+                let message = format!(
+                    "somebody else's helm is changing the release, or was stopped; wait, or run: helm rollback --namespace {namespace} {name} {base}"
+                );
+                self.changes.faults.push(Fault::at(name, message));
+                return Ok(None);
+            }
+            ChartObservation::Present { member, state, of_base, edits, next } => {
+                (member, state, of_base, edits, next)
+            }
         };
-        if state.is_pending() && !state.is_interrupted() {
-            let message = format!(
-                "somebody else's helm is changing the release, or was stopped; wait, or run: helm rollback --namespace {namespace} {name} {}",
-                state.base
-            );
-            self.changes.faults.push(Fault::at(name, message));
-            return Ok(None);
-        }
         let failed = |error: HelmError| FleetError::helm(name, error.reason());
-        let of_base = release.objects(member, state.base).map_err(failed)?;
         if state.is_failed_installation() {
             self.changes.notes.extend(skipped_hooks_note(release, &release.hooks(member).map_err(failed)?));
         }
-        let is_current = state.is_deployed_from(chart.inputs.expose());
-        let jobs = if is_current { ReleaseJobs::of(&self.inventory, name) } else { ReleaseJobs::LeftAlone };
-        let edits = ReleaseEdits::observe(member, release, &of_base, jobs)?;
         self.note_rejection(entry, edits.are_rejected_for_now());
-        if let Some(revision) = state.unfinished_revision() {
-            self.changes
-                .notes
-                .extend((revision != state.base).then(|| failed_upgrade_note(release, state.base)));
-            // Helm upgrades from the base, so its objects replace those of the same name.
-            let present = [release.deletable_objects(member, revision).map_err(failed)?, of_base].concat();
-            return self
-                .next_revision(entry, chart, Some(&state), &present, ReleaseEdits::default())
-                .map(Some);
-        }
+        let (present, edits) = match state.unfinished_revision() {
+            Some(revision) => {
+                self.changes
+                    .notes
+                    .extend((revision != state.base).then(|| failed_upgrade_note(release, state.base)));
+                // Helm upgrades from the base, so its objects replace those of the same name.
+                let unfinished = release.deletable_objects(member, revision).map_err(failed)?;
+                ([unfinished, of_base].concat(), ReleaseEdits::default())
+            }
+            None => (of_base, edits),
+        };
         self.changes.notes.extend(edits.notes(name));
-        // Charts may render random values, so unchanged inputs are not rendered again.
-        if !is_current || edits.need_upgrade() {
-            return self.next_revision(entry, chart, Some(&state), &of_base, edits).map(Some);
+        if let Some(next) = next {
+            return self.next_revision(entry, (chart, next), Some(&state), &present, edits).map(Some);
         }
-        self.claim(entry, member.identify(&of_base, namespace)?.into_iter(), &of_base);
+        self.claim(entry, member.identify(&present, namespace)?.into_iter(), &present);
         let has_become_ready = self.recorded_objects(name).is_some();
         Ok(Some(edits.differences(|_| true)).filter(|all| !all.is_empty() || !has_become_ready))
     }
@@ -75,7 +78,7 @@ impl<'a> Comparison<'a> {
     fn next_revision(
         &mut self,
         entry: &'a ManifestEntry,
-        chart: &Chart,
+        (chart, next): (&Chart, NextRevision),
         state: Option<&ReleaseState>,
         present: &[Value],
         edits: ReleaseEdits,
@@ -90,10 +93,9 @@ impl<'a> Comparison<'a> {
             kubernetes_version: &self.file.kubernetes_version,
             provided: &self.kinds,
         };
-        let rendered = target.render(release, chart, state);
-        let definitions = self.member.map(|member| self.definitions(member, (release, chart), is_upgrade));
-        let DefinitionChanges { all: definitions, created, note } =
-            definitions.transpose()?.unwrap_or_default();
+        let rendered = target.render_after(next.dry_run, release, chart, state);
+        let definitions = next.definitions.map(|observed| self.definitions(release, observed, is_upgrade));
+        let DefinitionChanges { all: definitions, created, note } = definitions.unwrap_or_default();
         match (rendered, self.member) {
             (Err(error), _) => {
                 self.record_failure(entry, chart, error, note.filter(|_| !definitions.is_empty()));

@@ -5,7 +5,7 @@ use lifecycle::addons::manifests::{ObjectComparison, ObjectId, ObjectOutcome, Ob
 use serde_json::Value;
 
 use super::compare::Comparison;
-use super::helm::Release;
+use super::helm::{ChartDefinitions, HelmError, Release};
 use super::note;
 use crate::FleetError;
 use crate::connection::Connection;
@@ -37,27 +37,45 @@ fn of_release(release: Release<'_>, all: Vec<Value>) -> Objects {
     Objects { all, namespace: release.namespace.into(), is_of_release: true }
 }
 
+/// The CRDs of a chart, and how each differs from the cluster.
+pub(super) struct ComparedDefinitions(ChartDefinitions, Vec<ObjectComparison>);
+
+impl ComparedDefinitions {
+    /// The inner error says why the chart's CRDs are not known.
+    pub fn observe(
+        member: &Connection,
+        release: Release<'_>,
+        chart: &Chart,
+        kubernetes_version: &str,
+    ) -> Result<Result<Self, HelmError>, FleetError> {
+        let definitions = match release.definitions(chart, kubernetes_version) {
+            Ok(definitions) => definitions,
+            Err(error) => return Ok(Err(error)),
+        };
+        let compared = member.query(&CompareObjects(of_release(release, definitions.objects.clone())))?;
+        Ok(Ok(Self(definitions, compared)))
+    }
+}
+
 impl Comparison<'_> {
     pub(super) fn definitions(
         &mut self,
-        member: &Connection,
-        (release, chart): (Release<'_>, &Chart),
+        release: Release<'_>,
+        observed: Result<ComparedDefinitions, HelmError>,
         is_upgrade: bool,
-    ) -> Result<DefinitionChanges, FleetError> {
-        let definitions = match release.definitions(chart, &self.file.kubernetes_version) {
-            Ok(definitions) => definitions,
+    ) -> DefinitionChanges {
+        let ComparedDefinitions(definitions, compared) = match observed {
+            Ok(observed) => observed,
             Err(error) => {
                 let message =
                     format!("is not compared in the CRDs of its directory crds: {}", error.reason());
                 let note = note(release.name, message, "check these CRDs yourself".into());
-                return Ok(DefinitionChanges { note: Some(note), ..DefinitionChanges::default() });
+                return DefinitionChanges { note: Some(note), ..DefinitionChanges::default() };
             }
         };
         self.provide(&definitions.objects);
         let (mut changes, mut outdated) = (DefinitionChanges::default(), Vec::new());
-        for ObjectComparison { id, outcome, .. } in
-            member.query(&CompareObjects(of_release(release, definitions.objects)))?
-        {
+        for ObjectComparison { id, outcome, .. } in compared {
             match outcome {
                 ObjectOutcome::Same => {}
                 _ if self.is_claimed(&id) => {}
@@ -82,6 +100,6 @@ impl Comparison<'_> {
                 ),
             )
         });
-        Ok(changes)
+        changes
     }
 }

@@ -4,6 +4,7 @@
 //!
 //! Each entry is one step, and `helm` reaches the API server through `cluster relay`.
 
+mod chart_observation;
 mod cloud_controller;
 mod compare;
 mod compare_chart;

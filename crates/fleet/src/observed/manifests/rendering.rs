@@ -19,6 +19,22 @@ pub(crate) struct ChartTarget<'a> {
     pub provided: &'a ProvidedKinds,
 }
 
+/// The objects that Helm has rendered in the cluster.
+pub(super) struct DryRun(Result<Vec<Value>, HelmError>);
+
+impl DryRun {
+    /// Returns `None` without a cluster, and for a release in a `state` that Helm does not upgrade.
+    pub fn of(
+        member: Option<&Connection>,
+        release: Release<'_>,
+        chart: &Chart,
+        state: Option<&ReleaseState>,
+    ) -> Option<Self> {
+        let member = member.filter(|_| !state.is_some_and(ReleaseState::is_pending))?;
+        Some(Self(release.dry_run(member, chart)))
+    }
+}
+
 impl ChartTarget<'_> {
     /// Renders a chart, if possible in a dry run. `state` is that of its release.
     pub fn render(
@@ -27,11 +43,20 @@ impl ChartTarget<'_> {
         chart: &Chart,
         state: Option<&ReleaseState>,
     ) -> Result<Vec<Value>, HelmError> {
+        self.render_after(DryRun::of(self.member, release, chart, state), release, chart, state)
+    }
+
+    /// Like [`Self::render`], with a dry run that has already been made.
+    pub(super) fn render_after(
+        self,
+        dry_run: Option<DryRun>,
+        release: Release<'_>,
+        chart: &Chart,
+        state: Option<&ReleaseState>,
+    ) -> Result<Vec<Value>, HelmError> {
         let template = |served| release.template(chart, self.kubernetes_version, &self.kinds_with(served));
-        let Some(member) = self.member.filter(|_| !state.is_some_and(ReleaseState::is_pending)) else {
-            return template(&self.served_kinds()?);
-        };
-        let error = match release.dry_run(member, chart) {
+        let Some(DryRun(rendered)) = dry_run else { return template(&self.served_kinds()?) };
+        let error = match rendered {
             Err(error @ HelmError::Failed(_)) if state.is_none() => error,
             result => return result,
         };

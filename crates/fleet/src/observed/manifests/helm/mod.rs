@@ -17,7 +17,7 @@ use super::provided_kinds::ProvidedKinds;
 use crate::connection::Connection;
 use crate::connection::api_access::with_kubeconfig;
 use crate::file::{Chart, MANIFESTS_SIZE_LIMIT, ManifestEntry};
-use definitions::ChartDefinitions;
+pub(crate) use definitions::ChartDefinitions;
 use program::{Helm, run, run_with_limit};
 
 static HELM: Helm<'static> = Helm::new("helm");
