@@ -1,8 +1,10 @@
 //! Compares objects with the cluster by a server-side dry run, and names the fields that would change.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cluster::kube::{ApiError, FieldManager, ObjectPath, Storage};
+use cluster::kube::{ApiError, FieldManager, ObjectPath, ServedKinds, Storage};
+use futures_util::future::join_all;
 use kubeadm::config::object_file::{fields_at, kind, substance};
 use kubeadm::secrets::{self, HIDDEN};
 use serde::{Deserialize, Serialize};
@@ -22,6 +24,8 @@ const VISIBLE: [&str; 8] = [".image", ".replicas", ".type", ".port", "Port", ".c
 const FREE_FORM: [&str; 2] = ["ConfigMap", "Secret"];
 /// At most this many fields of one object are named.
 const FIELDS_SHOWN: usize = 12;
+/// So many objects are compared at once.
+const PARALLEL_DRY_RUNS: usize = 4;
 /// The namespace in which an object is tried while its own is missing.
 const TRIAL_NAMESPACE: &str = "default";
 
@@ -76,15 +80,23 @@ impl From<ApiError> for Rejection {
 }
 
 impl Cluster {
+    /// Compares several objects at once, and returns the comparisons in the order of the objects.
     pub(super) async fn compare(
-        &mut self,
+        &self,
         Objects { all, namespace, is_of_release }: Objects,
     ) -> Vec<ObjectComparison> {
-        let mut comparisons = Vec::new();
-        for mut object in all {
-            comparisons.push(self.compare_one(&mut object, &namespace, is_of_release).await);
-        }
-        comparisons
+        let (waiting, comparisons) =
+            (RefCell::new(all.into_iter().enumerate()), RefCell::new(BTreeMap::new()));
+        let next = || waiting.borrow_mut().next();
+        let compare_rest = async || {
+            let mut cluster = Self { client: self.client.clone(), kinds: ServedKinds::default() };
+            while let Some((number, mut object)) = next() {
+                let comparison = cluster.compare_one(&mut object, &namespace, is_of_release).await;
+                comparisons.borrow_mut().insert(number, comparison);
+            }
+        };
+        join_all((0..PARALLEL_DRY_RUNS).map(|_| compare_rest())).await;
+        comparisons.into_inner().into_values().collect()
     }
 
     /// Compares one object, and makes it ready to be applied.

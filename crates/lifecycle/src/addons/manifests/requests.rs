@@ -82,8 +82,7 @@ impl Request for CompareObjects {
     const DOING: &str = WORKING;
 
     async fn answer(self, agent: &mut Agent<'_>) -> Result<Self::Answer, Refusal> {
-        let mut cluster = Cluster::connect(agent.context).await?;
-        Ok(cluster.compare(self.0).await)
+        Ok(Cluster::connect(agent.context).await?.compare(self.0).await)
     }
 }
 
