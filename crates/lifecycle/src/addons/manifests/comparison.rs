@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::removal::{CREATED, is_created_by_file};
-use super::{Cluster, KubectlFields, ObjectId, Objects};
+use super::{Cluster, DEFINITION, KubectlFields, ObjectId, Objects};
 use crate::addons::addon_sizes::OWN_MANAGER;
 use crate::drift::fields;
 use crate::settings::own_settings::Altered;
@@ -177,6 +177,9 @@ impl Cluster {
         if let Some(owner) = other_owner(&present).filter(|_| !is_of_release) {
             return Err(Rejection { reason: format!("it belongs to {owner}"), is_lasting: true });
         }
+        if is_of_release && is_applied_definition(object, &present) {
+            return Ok(Some((present.clone(), present)));
+        }
         let dry_run = async |object: &Value| {
             self.client.apply_server_side(path, object, MANAGER, Storage::DryRun).await
         };
@@ -187,6 +190,26 @@ impl Cluster {
             applied = dry_run(object).await?;
         }
         Ok(Some((present, applied)))
+    }
+}
+
+/// Whether applying a CRD certainly changes nothing. The dry run of a large one costs the API server up to a second.
+fn is_applied_definition(wanted: &Value, present: &Value) -> bool {
+    // Applying removes the fields that this manager has set, and that the object now lacks.
+    let mut managers = present["metadata"]["managedFields"].as_array().into_iter().flatten();
+    let mut fields = wanted.as_object().into_iter().flatten().filter(|(name, _)| *name != "status");
+    kind(wanted) == DEFINITION
+        && managers.all(|entry| entry["manager"] != MANAGER.name)
+        && fields.all(|(name, field)| is_part_of(field, &present[name]))
+}
+
+/// Whether `whole` has each field of `part` with the same value. Lists have to be equal, because applying replaces them.
+fn is_part_of(part: &Value, whole: &Value) -> bool {
+    match part {
+        Value::Object(fields) => {
+            whole.is_object() && fields.iter().all(|(name, field)| is_part_of(field, &whole[name]))
+        }
+        _ => part == whole,
     }
 }
 
@@ -353,6 +376,25 @@ mod tests {
             [json!({ "f:caBundle": {} }), json!({ "f:caBundle": {}, "f:service": {} })].map(bundle_after),
             ["old", "new"]
         );
+    }
+
+    #[test]
+    fn only_a_definition_that_the_cluster_has_whole_needs_no_dry_run() {
+        let is_applied = |change: &dyn Fn(&mut Value, &mut Value)| {
+            let mut wanted = json!({ "kind": DEFINITION, "metadata": { "labels": { "a": "1" } }, "spec": { "versions": [{ "name": "v1" }] } });
+            let mut present = wanted.clone();
+            present["spec"]["conversion"] = json!({ "strategy": "None" });
+            change(&mut wanted, &mut present);
+            is_applied_definition(&wanted, &present)
+        };
+        assert!(is_applied(&|wanted, _| wanted["status"] = json!({ "conditions": [] })));
+        assert!(!is_applied(&|wanted, _| wanted["kind"] = json!("Deployment")));
+        assert!(!is_applied(&|wanted, _| wanted["metadata"]["labels"]["a"] = Value::Null));
+        assert!(!is_applied(&|wanted, _| wanted["metadata"]["labels"]["b"] = json!("2")));
+        assert!(!is_applied(&|_, present| present["spec"]["versions"][0]["served"] = json!(true)));
+        assert!(!is_applied(
+            &|_, present| present["metadata"]["managedFields"] = json!([{ "manager": MANAGER.name }])
+        ));
     }
 
     #[test]
