@@ -14,7 +14,7 @@ use crate::situation::OWN_UNITS;
 /// Points units at this binary if theirs can be changed by users other than root, or is a copy of an earlier release. Their
 /// arguments are kept.
 pub fn renew(host: &dyn Host) -> Result<(), HostError> {
-    let mut is_changed = false;
+    let (mut is_changed, mut installed) = (false, None);
     for (name, command) in OWN_UNITS.iter().filter_map(|unit| Some((unit.name, unit.command?))) {
         let path = Path::new(DIRECTORY).join(format!("{name}.service"));
         let Some(content) = host.read(&path)? else { continue };
@@ -23,7 +23,8 @@ pub fn renew(host: &dyn Host) -> Result<(), HostError> {
         if program::stays(host, Path::new(former))? {
             continue;
         }
-        let program = program::install(host)?;
+        let program = installed.take().map_or_else(|| program::install(host), Ok)?;
+        let program = &*installed.insert(program);
         if program != Path::new(former) {
             let [former, program] =
                 [former, &program.to_string_lossy()].map(|program| format!("=@{program} kubewright "));
