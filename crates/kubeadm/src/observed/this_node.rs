@@ -41,6 +41,11 @@ pub enum EndpointError {
     Annotation { node: String },
 }
 
+/// Whether this machine has joined a cluster, or has begun to.
+pub fn is_node(host: &dyn Observe) -> bool {
+    host.exists(KUBELET_KUBECONFIG.as_ref())
+}
+
 /// Whether this node runs a control plane. If the disk fails, it may, as for kubeadm: treating it as a worker node could
 /// delete etcd's data. A user who may not see the manifests cannot work with them either.
 pub fn has_control_plane(host: &dyn Observe) -> bool {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
 
-use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
 use cluster::ports::KUBELET_PORT;
 use host::Observe;
@@ -165,7 +164,7 @@ impl HostFacts {
         let host: &dyn Observe = context.host;
         let machine = host.read(Path::new("/etc/machine-id")).ok().flatten();
         let machine = machine.map(|id| format!("{MACHINE_ID}{}", String::from_utf8_lossy(&id).trim()));
-        let is_node = is_node(host);
+        let is_node = this_node::is_node(host);
         let host_name = host.facts().map(|facts| facts.host_name).unwrap_or_default();
         let mut authorities = cluster_pins(host, &certificates_dir(host)).into_iter().filter(|_| is_node);
         let kubelet = host.query(Query::KubeletVersion).ok().filter(|answer| answer.success);
@@ -222,11 +221,6 @@ impl HostFacts {
     }
 }
 
-/// Whether the machine has joined a cluster, or has begun to.
-pub(crate) fn is_node(host: &dyn Observe) -> bool {
-    host.exists(KUBELET_KUBECONFIG.as_ref())
-}
-
 fn adapters(host: &dyn Observe) -> BTreeMap<IpAddr, String> {
     let interfaces = host.network().into_iter().flat_map(|network| network.interfaces);
     let of_interface = |Interface { name, addresses, .. }: Interface| {
@@ -257,6 +251,7 @@ fn serves_others(host: &dyn Observe) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use cluster::artifacts::layout::KUBELET_KUBECONFIG;
     use kubeadm::testbed::Testbed;
     use kubeadm::testbed::damaged_notes::{Harm, damage_in_turn, default_path};
     use kubeadm::testbed::fake_host::FakeHost;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use kubeadm::observed::this_node::is_node;
 use serde::{Deserialize, Serialize};
 
 use super::{DriftDecision, Edit, begin, edits, has_baseline, judge, settle};
-use crate::agent::facts::is_node;
 use crate::protocol::{Agent, Refusal, Request};
 
 /// Lists what others have changed on the host since its baseline was recorded. The answer is `None` if it has no baseline.
