@@ -96,7 +96,7 @@ impl Fleet<'_> {
         if host.state != State::Present {
             return;
         }
-        let bundle = self.file.bundle_contents(processor);
+        let bundle = self.file.bundle_contents(host, processor);
         if !is_node {
             // A host that could become a node without the bundle may have been prepared from another one, or from packages.
             if let Some(bundle) = bundle.filter(|_| facts.is_prepared_for(&self.file.kubernetes_version)) {

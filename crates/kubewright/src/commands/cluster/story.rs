@@ -135,7 +135,8 @@ impl Story {
 fn with_ticks<T>(tick: impl Fn() + Send, work: impl FnOnce() -> T) -> T {
     let (end, ended) = mpsc::channel::<()>();
     thread::scope(|scope| {
-        scope.spawn(move || {
+        // Without this thread, the times change only with events.
+        let _ = thread::Builder::new().spawn_scoped(scope, move || {
             while ended.recv_timeout(SCREEN_REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 tick();
             }
