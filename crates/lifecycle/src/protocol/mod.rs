@@ -2,7 +2,7 @@
 //!
 //! A request is a type that implements [`Request`], in a module `requests` beside its feature. It travels as one line of
 //! JSON ([`wire`]), and the agent responds with one line: `{"Ok": ANSWER}`, or `{"Err": REFUSAL}`. The crate `fleet` lists
-//! the requests that the agent serves, and cannot send any other.
+//! the requests that the agent serves, and cannot send any other. It may send several in one line, and then gets a line for each.
 
 mod agent;
 mod invitations;
