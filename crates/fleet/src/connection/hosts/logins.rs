@@ -38,7 +38,7 @@ pub(super) struct FailedLogin {
 
 enum Progress<T> {
     Responded,
-    Ended(Result<T, FleetError>),
+    Ended(Box<Result<T, FleetError>>),
 }
 
 /// A login that has begun.
@@ -55,7 +55,7 @@ impl<T> Login<'_, T> {
         while self.result.is_none() {
             match self.progress.recv_timeout(if self.has_responded { Duration::MAX } else { timeout }) {
                 Ok(Progress::Responded) => self.has_responded = true,
-                Ok(Progress::Ended(result)) => self.result = Some(result),
+                Ok(Progress::Ended(result)) => self.result = Some(*result),
                 Err(_) => break,
             }
         }
@@ -78,7 +78,7 @@ impl<T: Send> Logins<'_, T> {
                 let (sender, progress) = channel();
                 start(scope, move || {
                     let result = (self.open)(host, &|| _ = sender.send(Progress::Responded));
-                    let _ = sender.send(Progress::Ended(result));
+                    let _ = sender.send(Progress::Ended(Box::new(result)));
                 });
                 let mut login = Login { host, progress, has_responded: false, result: None };
                 login.wait(self.stall_timeout);
