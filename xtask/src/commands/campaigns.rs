@@ -22,7 +22,6 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("--from v1.36.8 --pairs 1"),
     Command::campaign("whole-clusters", whole_clusters::FLAGS, whole_clusters::run)
         .about("the time to create, upgrade, change and restore five nodes, beside kubeadm or a floor, while a client writes")
-        .time("80 min")
         .takes("[create | upgrade | flag | encryption | patch | plan | apply | plan-worker-off | apply-worker-off | rotate-key | rotate-ca | add-node | remove-node | restore]...")
         .example("create upgrade --pairs 1 --without-kubeadm"),
     Command::campaign("upgrade-faults", upgrade_faults::FLAGS, upgrade_faults::run)
