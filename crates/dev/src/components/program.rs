@@ -290,7 +290,7 @@ pub const COREDNS: Build = Build {
 pub const FLANNEL: Build = Build {
     name: "flannel",
     modules: &["github.com/flannel-io/flannel"],
-    version: "v0.28.11",
+    version: "v0.28.10",
     requirements: Requirements {
         newer: &["github.com/tencentcloud/tencentcloud-sdk-go/tencentcloud/common v1.3.218"],
         left_out: &[LeftOut {
@@ -299,11 +299,11 @@ pub const FLANNEL: Build = Build {
             source: include_str!("vpc_left_out.go"),
         }],
     },
-    programs: &[program("flanneld", "github.com/flannel-io/flannel", VERSION, "v0.28.11")],
+    programs: &[program("flanneld", "github.com/flannel-io/flannel", VERSION, "v0.28.10")],
     purpose: Purpose::Use,
     linking: Linking::GoAndC,
     tags: &["netgo", "osusergo"],
-    variables: &["github.com/flannel-io/flannel/pkg/version.Version=v0.28.11"],
+    variables: &["github.com/flannel-io/flannel/pkg/version.Version=v0.28.10"],
     seconds: 120,
 };
 

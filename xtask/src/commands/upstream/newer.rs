@@ -33,7 +33,7 @@ const NO_DIGESTS: &str = "its published digests are not recorded yet";
 const UNTESTED: &str = "it has not been tested yet";
 /// The newer releases that are known and not taken yet, so that only news fails the check. A row has a name from the report, a
 /// release or a whole minor version, and the reason.
-const HELD_BACK: [(&str, &str, &str); 11] = [
+const HELD_BACK: [(&str, &str, &str); 12] = [
     ("containerd", "v2.4.3", "it lacks the same fixes as the pinned release"),
     ("containerd for Windows", "v2.3.9", NO_DIGESTS),
     ("containerd for Windows", "v2.4", "it has no long-term support"),
@@ -43,6 +43,7 @@ const HELD_BACK: [(&str, &str, &str); 11] = [
     ("crictl", "v1.38", UNTESTED),
     ("flanneld for Windows", "v0.28.11", NO_DIGESTS),
     ("flanneld for Windows", "v0.29", UNTESTED),
+    ("manifest of flannel", "v0.28.11", UNTESTED),
     ("manifest of flannel", "v0.29", UNTESTED),
     ("manifest of calico", "v3.33", UNTESTED),
 ];

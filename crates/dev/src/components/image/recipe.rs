@@ -106,7 +106,7 @@ pub(super) const RECIPES: &[Recipe] = &[
 pub(super) const FLANNEL: &[Recipe<FlannelPrograms>] = &[
     // images/Dockerfile of flannel-io/flannel. From its Alpine base, only what Flannel runs is included.
     Recipe {
-        reference: "ghcr.io/flannel-io/flannel:v0.28.11",
+        reference: "ghcr.io/flannel-io/flannel:v0.28.10",
         origin: Origin::EndToEndTests,
         directory: |programs| &programs.daemon,
         programs: &["flanneld"],
@@ -115,7 +115,7 @@ pub(super) const FLANNEL: &[Recipe<FlannelPrograms>] = &[
     },
     // Dockerfile.amd64 of flannel-io/cni-plugin. From its Alpine base, only what the manifest runs is included.
     Recipe {
-        reference: "ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1",
+        reference: "ghcr.io/flannel-io/flannel-cni-plugin:v1.9.1-flannel3",
         origin: Origin::EndToEndTests,
         directory: |programs| &programs.plugin,
         programs: &["flannel"],

@@ -133,7 +133,7 @@ spec:
       serviceAccountName: flannel
       initContainers:
       - name: install-cni-plugin
-        image: ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1
+        image: ghcr.io/flannel-io/flannel-cni-plugin:v1.9.1-flannel3
         command:
         - cp
         args:
@@ -144,7 +144,7 @@ spec:
         - name: cni-plugin
           mountPath: /opt/cni/bin
       - name: install-cni
-        image: ghcr.io/flannel-io/flannel:v0.28.11
+        image: ghcr.io/flannel-io/flannel:v0.28.10
         command:
         - /opt/bin/install-conf
         args:
@@ -157,7 +157,7 @@ spec:
           mountPath: /etc/kube-flannel/
       containers:
       - name: kube-flannel
-        image: ghcr.io/flannel-io/flannel:v0.28.11
+        image: ghcr.io/flannel-io/flannel:v0.28.10
         command:
         - /opt/bin/flanneld
         args:
