@@ -57,6 +57,17 @@ const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs a command of the group.
 pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
+    use Cluster::{Apply, Backup, Down, Patch, Reset, Restore, RotateCa, RotateKey, Scale, Up};
+    let is_long =
+        matches!(task, Apply | Backup | Down | Patch | Reset | Restore | RotateCa | RotateKey | Scale | Up);
+    if is_long && command.output == Output::Text {
+        render::without_silences(|| dispatch(command, task))
+    } else {
+        dispatch(command, task)
+    }
+}
+
+fn dispatch(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
     match task {
         Cluster::Example => {
             render::print(EXAMPLE);

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use serde_json::Value;
 
-use super::output::{has_been_silent, has_status, print, show_status};
+use super::output::{has_status, print, show_status};
 use super::waits::Waits;
 
 /// At most this many hosts have a status line. The others are only counted.
@@ -110,23 +110,9 @@ impl HostLines {
         });
     }
 
-    /// Updates the elapsed times on a terminal. After a silence, says what is still going on, unless status lines show that.
+    /// Updates the elapsed times on a terminal. Prints nothing to a log.
     pub fn tick(&self) {
-        self.change(|state| {
-            let is_shown = !self.is_log && !state.working.is_empty();
-            if is_shown || !has_been_silent() { String::new() } else { self.sign_of_life(state) }
-        });
-    }
-
-    fn sign_of_life(&self, state: &State) -> String {
-        let Some((host, work)) = state.working.iter().min_by_key(|(_, work)| work.begin) else {
-            return self.line("", "  still running");
-        };
-        let others = match state.working.len() - 1 {
-            0 => String::new(),
-            others => format!(", and on {others} more"),
-        };
-        self.line(host, &format!("  still running{others}: {}", work.action))
+        self.change(|_| String::new());
     }
 
     fn line(&self, host: &str, text: &str) -> String {
@@ -189,14 +175,6 @@ mod tests {
             lines.event(host, &json!({ "event": "warning", "message": "a" }));
             assert_eq!(lines.state.lock().unwrap().working[host].detail, shown);
         }
-    }
-
-    #[test]
-    fn a_sign_of_life_names_the_oldest_work() {
-        let lines = lines();
-        ["w1", "cp1"].into_iter().for_each(|host| lines.begun(host, "join"));
-        let state = lines.state.lock().unwrap();
-        assert_eq!(lines.sign_of_life(&state), "   0 s  w1     still running, and on 1 more: join\n");
     }
 
     #[test]

@@ -20,6 +20,7 @@ pub mod rehearsal;
 pub mod size;
 pub mod table;
 pub mod tasks;
+mod ticks;
 mod upgrade;
 mod waits;
 
@@ -30,8 +31,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use output::print_as_is;
-pub use output::{has_been_silent, lost, prepare_for_secret, print, print_error};
+pub use output::{lost, prepare_for_secret, print, print_error};
 pub use progress::Progress;
+pub use ticks::{with_ticks, without_silences};
 use waits::Waits;
 
 use kubeadm::context::event::{Event, Notice};

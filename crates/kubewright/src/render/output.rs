@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use console::{Term, truncate_str};
@@ -17,15 +17,20 @@ use kubeadm::{CalledAs, Difference};
 static LOST: OnceLock<io::Error> = OnceLock::new();
 /// The lines on standard error that are replaced as work advances. All other output appears above them.
 static STATUS: OnceLock<ProgressBar> = OnceLock::new();
-/// When something was last written.
-static LAST_WRITE: Mutex<Option<Instant>> = Mutex::new(None);
-/// After this time without output, people wonder whether a run hangs.
-const LONGEST_SILENCE: Duration = Duration::from_secs(8);
+/// When something was last shown, and whether it was a question, which has no line end.
+static LAST_SHOWN: Mutex<Option<(Instant, bool)>> = Mutex::new(None);
 
-/// Whether a long run should say that it still works.
-pub fn has_been_silent() -> bool {
-    LAST_WRITE.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(Instant::now).elapsed()
-        >= LONGEST_SILENCE
+/// For how long nothing has been shown, at most since `begin`. The time that the user takes to answer does not count.
+pub(super) fn silence(begin: Instant) -> Duration {
+    match *last_shown() {
+        Some((_, true)) => Duration::ZERO,
+        Some((time, false)) => time.max(begin).elapsed(),
+        None => begin.elapsed(),
+    }
+}
+
+fn last_shown() -> MutexGuard<'static, Option<(Instant, bool)>> {
+    LAST_SHOWN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Writes to standard output. An operation matters more than its messages, so it continues if the write fails. The program
@@ -74,6 +79,9 @@ pub(super) fn show_status(lines: &str) {
     let cut: Vec<_> = lines.lines().map(|line| truncate_str(line, columns.into(), "...")).collect();
     status().set_message(cut.join("\n"));
     status().force_draw();
+    if !cut.is_empty() {
+        *last_shown() = Some((Instant::now(), false));
+    }
 }
 
 /// One bar has all lines, because `MultiProgress::suspend` panics if the terminal has hung up.
@@ -116,7 +124,7 @@ pub fn lost() -> Option<&'static io::Error> {
 
 fn write(stream: &mut impl Write, text: &str) -> io::Result<()> {
     if !text.is_empty() {
-        *LAST_WRITE.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *last_shown() = Some((Instant::now(), !text.ends_with('\n')));
     }
     let mut write = || stream.write_all(text.as_bytes()).and_then(|()| stream.flush());
     match STATUS.get() {

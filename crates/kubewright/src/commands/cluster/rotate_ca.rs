@@ -13,7 +13,7 @@ use lifecycle::rotation::{Replacement, Root};
 use serde_json::{Value, json};
 
 use super::operator::identity;
-use super::story::{follow, show, show_host_event};
+use super::story::{show, show_host_event};
 use super::{Command, Failure, connect, file, holder, operands, usage};
 use crate::cli::names;
 use crate::commands::certs::rotate_ca::render_status;
@@ -58,8 +58,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return Err(failed(busy));
     }
     let output = command.output;
-    let on_event = |host: &str, event: &_| show(output, "cluster rotate-ca", host, event);
-    let end = follow(output, || rotation.carry_out(order, &on_event)).map_err(failed)?;
+    let end = rotation
+        .carry_out(order, &|host, event| show(output, "cluster rotate-ca", host, event))
+        .map_err(failed)?;
     let file_word = ShellWord::of(&path).to_string();
     if matches!(end, RotationEnd::Ended(_))
         && let Some(hash) = member(&file, &seen.hosts).and_then(|host| fleet.authority(&host.name))
@@ -73,7 +74,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
             |host: &str, event: HostEvent<'_>| show_host_event(output, "cluster rotate-ca", host, event);
         let first = member(&file, &seen.hosts).map_or("", |host| &host.name);
         // What worked before the rotation's start is not known.
-        let checked = follow(output, || fleet.require_function(first, &FormerFunction::default(), &on_event));
+        let checked = fleet.require_function(first, &FormerFunction::default(), &on_event);
         let (text, fields) = ending(replacement.clone(), &file_word);
         checked.map_err(|e| command.report_failed(&text, fields, failed(e)))?;
     }

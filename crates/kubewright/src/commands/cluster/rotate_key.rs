@@ -6,7 +6,7 @@ use fleet::observed::{FleetState, member};
 use host::Code;
 use serde_json::json;
 
-use super::story::{follow, show};
+use super::story::show;
 use super::{Command, Failure, connect, file, holder};
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
@@ -23,8 +23,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         (arrival.fleet, FleetState { hosts: arrival.hosts, ..FleetState::default() }, holder(command, &path));
     let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
     member(&file, &seen.hosts).map_or(Ok(()), |host| fleet.reserve(&host.name, &holder)).map_err(failed)?;
-    let on_event = |host: &str, event: &_| show(command.output, "cluster rotate-key", host, event);
-    let key = follow(command.output, || fleet.rotate_key(&seen.hosts, &on_event)).map_err(failed)?;
+    let key = fleet
+        .rotate_key(&seen.hosts, &|host, event| show(command.output, "cluster rotate-key", host, event))
+        .map_err(failed)?;
     command.report(
         "\nAll API servers encrypt with the new key, and no value in etcd needs another one.\n",
         json!({ "result": "done", "key": key }),

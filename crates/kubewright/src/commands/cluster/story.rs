@@ -1,9 +1,7 @@
 //! Reports a run on many hosts, as lines of text or as JSON events.
 
 use std::ptr;
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use fleet::FleetError;
 use fleet::file::ClusterFile;
@@ -18,9 +16,6 @@ use super::{Command, Failure, Output, drains, impact};
 use crate::commands::operation;
 use crate::commands::remaining::Remaining;
 use crate::render::{self, HostLines, JsonReporter, table};
-
-/// How often the elapsed times on the screen are updated.
-const SCREEN_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The output of a run, in one of the two formats.
 pub(super) enum Story {
@@ -84,7 +79,7 @@ impl Story {
     pub(super) fn follow<T>(&self, work: impl FnOnce() -> T) -> T {
         let Self::Lines { lines, .. } = self else { return work() };
         render::print("\n");
-        with_ticks(|| lines.tick(), work)
+        render::with_ticks(|| lines.tick(), work)
     }
 
     /// Reports an event of a host.
@@ -129,33 +124,6 @@ impl Story {
         came_to["changed"] = json!(changed);
         came_to
     }
-}
-
-/// Runs `work`, and calls `tick` once a second meanwhile.
-fn with_ticks<T>(tick: impl Fn() + Send, work: impl FnOnce() -> T) -> T {
-    let (end, ended) = mpsc::channel::<()>();
-    thread::scope(|scope| {
-        // Without this thread, the times change only with events.
-        let _ = thread::Builder::new().spawn_scoped(scope, move || {
-            while ended.recv_timeout(SCREEN_REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                tick();
-            }
-        });
-        let result = work();
-        drop(end);
-        result
-    })
-}
-
-/// Like [`Story::follow`], for a run that has no plan: it only breaks long silences.
-pub(super) fn follow<T>(output: Output, work: impl FnOnce() -> T) -> T {
-    let begin = Instant::now();
-    let tick = || {
-        if output == Output::Text && render::has_been_silent() {
-            render::print(&format!("still running, after {} s\n", begin.elapsed().as_secs()));
-        }
-    };
-    with_ticks(tick, work)
 }
 
 impl From<FailedRun> for Failure {
