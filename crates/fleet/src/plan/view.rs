@@ -281,10 +281,14 @@ impl<'a> View<'a> {
         // A package manager leaves the former kubelet running.
         let is_behind =
             |node: &KnownNode| (is_from_packages || !node.is_ready) && reports_older(node, version);
+        // The kubelet may come before the node's settings and the add-ons.
+        let is_unfinished = self.unfinished(host, Condition::UpgradeRest).is_some();
         let download = if is_from_packages { Action::DownloadUpgrade } else { Action::LoadImages };
         match versions(found, version) {
             // The programs are new, but an earlier run stopped before the new kubelet worked.
-            Versions::Right if self.node(host).is_some_and(is_behind) => Ok(vec![Action::UpgradeNode]),
+            Versions::Right if is_unfinished || self.node(host).is_some_and(is_behind) => {
+                Ok(vec![Action::UpgradeNode])
+            }
             Versions::Right => {
                 let is_busy = [Condition::Patch, Condition::Runtime]
                     .into_iter()
