@@ -178,7 +178,7 @@ impl<'a> Run<'a> {
 
     /// Runs a step, unless the run has stopped or an earlier step has failed on this host.
     fn step(&self, step: &Step) -> Result<(), FleetError> {
-        if self.is_cut_short() || self.count_failures(|host, _| host == step.host) > 0 {
+        if self.stops(step) || self.count_failures(|host, _| host == step.host) > 0 {
             return Ok(());
         }
         if !self.tries_stored_settings(step) {
@@ -260,6 +260,17 @@ impl<'a> Run<'a> {
 
     fn is_cut_short(&self) -> bool {
         self.outcome().is_cut_short
+    }
+
+    /// Whether the run has stopped for this step. Workers that fail to join beside the control plane must not leave etcd with two members.
+    fn stops(&self, step: &Step) -> bool {
+        let have_workers_stopped_it = || {
+            let failures = Vec::from_iter(lock(&self.failures).iter().map(|(failed, _)| failed.action));
+            self.outcome().failed.is_empty()
+                && failures.iter().all(|action| *action == Action::Join)
+                && !failures.is_empty()
+        };
+        self.is_cut_short() && !(step.action == Action::JoinControlPlane && have_workers_stopped_it())
     }
 
     fn count_failures(&self, is_meant: impl Fn(&str, &FleetError) -> bool) -> usize {

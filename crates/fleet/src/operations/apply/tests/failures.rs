@@ -10,6 +10,7 @@
 //! - The last `facts`: the next run writes the cluster's CA into the file.
 
 use super::VERSION;
+use super::cluster::Cluster;
 use super::user::{Log, Mishap, REFUSED, Script, World};
 use crate::connection::played::BROKEN;
 
@@ -153,4 +154,17 @@ fn a_node_that_is_not_seen_to_work_again_stops_an_upgrade_but_not_a_move() {
     let (code, cluster) = run(&World::with_moved_worker(), "cp2", 1);
     assert_eq!(code, Some("cluster.not-working"));
     assert!(cluster.machines.values().all(|machine| machine.facts.moving.is_none()));
+}
+
+#[test]
+fn a_worker_that_fails_to_join_does_not_leave_etcd_with_two_members() {
+    let mut world = World::of_empty_hosts(VERSION);
+    world.cluster = Cluster::of_machines(&["cp1", "cp2", "cp3", "w1"], VERSION);
+    world.file.push_str("- {name: cp3, role: control-plane}\n");
+    let undisturbed = world.clone().apply(&Script::default());
+    let join = undisturbed.calls["w1"].iter().position(|call| call.starts_with("join")).unwrap();
+    let log =
+        world.apply(&Script { failing: Some(("w1".into(), join, Mishap::Refusal)), ..Script::default() });
+    assert!(log.failure.is_some());
+    assert_eq!(Vec::from_iter(world.cluster.nodes.keys()), ["cp1", "cp2", "cp3"]);
 }
