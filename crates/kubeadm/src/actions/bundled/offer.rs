@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use bundle::{ArchivedImage, Entry, IMAGES, ROOT, Verified};
+use bundle::{ArchivedImage, Entry, IMAGES, Manifest, ROOT, Verified};
 use cluster::artifacts::static_pod::Component;
 use cri::{Limits, Runtime};
 use host::{HostError, Observe};
@@ -69,13 +69,23 @@ impl Offer {
 
 /// Whether a node needs a file of a bundle. Conformance tests run etcd's image on any node.
 pub fn is_needed(bundle: &Verified, entry: &Entry, has_control_plane: bool) -> bool {
-    has_control_plane || !is_of_control_plane(entry) || bundle.manifest.files.iter().any(is_image_of_tests)
+    let Manifest { files, kubernetes_version, .. } = &bundle.manifest;
+    has_control_plane
+        || !is_of_control_plane(files, kubernetes_version, entry)
+        || files.iter().any(is_image_of_tests)
 }
 
-/// Whether a file is the image of etcd or of another static Pod of the control plane.
-pub fn is_of_control_plane(entry: &Entry) -> bool {
-    let name = entry.path.strip_prefix(IMAGES).and_then(|image| image.rsplit('/').nth(1));
-    Component::ALL.iter().any(|component| Some(component.name()) == name)
+/// Whether one of the `files` is an image of the control plane of this version. An add-on may have an etcd or a scheduler of its own,
+/// so only the API server's repository counts.
+pub fn is_of_control_plane(files: &[Entry], version: &str, entry: &Entry) -> bool {
+    let api_server = format!("/{}/{version}.tar", Component::KubeApiServer.name());
+    let mut repositories = files.iter().filter_map(|file| file.path.strip_suffix(&api_server));
+    repositories.any(|repository| {
+        let is_release =
+            |component: &Component| entry.path == format!("{repository}/{}/{version}.tar", component.name());
+        Component::CONTROL_PLANE.iter().any(is_release)
+            || entry.path.starts_with(&format!("{repository}/{}/", Component::Etcd.name()))
+    })
 }
 
 #[cfg(test)]
@@ -88,7 +98,8 @@ mod tests {
 
     const PROGRAMS: [&str; 5] =
         ["opt/cni/bin/ptp", "usr/bin/kubectl", KUBELET, "usr/local/bin/containerd", "usr/local/bin/runc"];
-    const ARCHIVES: [&str; 2] = ["images/r/etcd/1.tar", "images/r/kube-proxy/1.tar"];
+    const ARCHIVES: [&str; 3] =
+        ["images/own/etcd/1.tar", "images/r/etcd/1.tar", "images/r/kube-apiserver/v1.37.1.tar"];
 
     /// The names of what a node lacks on which only the `outdated` programs differ from a bundle.
     fn lacking(outdated: &[&str], has_control_plane: bool) -> Vec<String> {
@@ -111,16 +122,13 @@ mod tests {
             .with_programs(&bundle);
         let (lacking, _) =
             Testbed::new(machine).run(async |context| offer.lacking(context.host).await.unwrap());
-        lacking
-            .iter()
-            .map(|path| path.trim_end_matches("/1.tar").rsplit('/').next().unwrap().into())
-            .collect()
+        lacking.iter().map(|path| path.rsplit("bin/").next().unwrap().into()).collect()
     }
 
     #[test]
     fn a_node_gets_what_differs_and_a_worker_no_image_of_the_control_plane() {
-        assert_eq!(lacking(&[], false), ["kube-proxy", "kubelet"]);
-        assert_eq!(lacking(&["usr/bin/kubectl"], true), ["etcd", "kube-proxy", "kubectl", "kubelet"]);
-        assert_eq!(lacking(&["usr/local/bin/runc"], false), ["kube-proxy", "kubelet", "containerd", "runc"]);
+        assert_eq!(lacking(&[], false), [ARCHIVES[0], "kubelet"]);
+        assert_eq!(lacking(&["usr/bin/kubectl"], true), [&ARCHIVES[..], &["kubectl", "kubelet"]].concat());
+        assert_eq!(lacking(&["usr/local/bin/runc"], false), [ARCHIVES[0], "kubelet", "containerd", "runc"]);
     }
 }

@@ -43,9 +43,10 @@ impl From<Manifest> for BundleContents {
 
 impl BundleContents {
     /// The parts that a node with or without a control plane has.
-    pub fn for_node(mut self, has_control_plane: bool) -> Self {
-        self.files.retain(|entry| has_control_plane || !is_of_control_plane(entry));
-        self
+    pub fn for_node(self, has_control_plane: bool) -> Self {
+        let is_needed =
+            |entry: &&Entry| has_control_plane || !is_of_control_plane(&self.files, &self.version, entry);
+        Self { files: self.files.iter().filter(is_needed).cloned().collect(), ..self }
     }
 }
 
