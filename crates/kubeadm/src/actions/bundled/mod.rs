@@ -2,6 +2,7 @@
 
 pub mod error;
 mod images;
+mod installed;
 pub mod layout;
 pub mod offer;
 mod parts;
@@ -16,10 +17,11 @@ use bundle::{
 };
 use cluster::api::version::KubernetesVersion;
 use host::files::FileSpec;
-use host::{FileKind, Host, HostError, Observe};
+use host::{Host, HostError, Observe};
 use upstream::containerd::UpgradeObstacle;
 
 pub use images::{Presence, import_archives, import_images, import_sentence};
+pub use installed::has_content;
 
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::Layout;
@@ -245,7 +247,7 @@ impl Package {
     /// Whether a file is installed with the right content.
     pub fn is_there(&self, host: &dyn Observe, entry: &Entry) -> Result<bool, PrepareError> {
         let Some(path) = self.place(entry) else { return Ok(true) };
-        if self.is_large_binary(entry) && host.info(&path)?.is_some_and(|info| info.kind == FileKind::File) {
+        if self.is_large_binary(entry) {
             return Ok(has_content(host, &path, entry)?);
         }
         let Some(found) = host.read(&path)? else { return Ok(false) };
@@ -384,13 +386,6 @@ fn is_itself(manifest: &Manifest, entry: &Entry) -> bool {
 pub(crate) fn is_upgraded(manifest: &Manifest, entry: &Entry) -> bool {
     let is_replaced = |inner: &str| REPLACED.iter().any(|prefix| inner.starts_with(prefix));
     entry.path.strip_prefix(ROOT).is_some_and(is_replaced) && !is_itself(manifest, entry)
-}
-
-/// Whether a regular file has the content of an entry.
-fn has_content(host: &dyn Observe, path: &Path, entry: &Entry) -> Result<bool, HostError> {
-    let has_size =
-        host.info(path)?.is_some_and(|info| info.kind == FileKind::File && info.size == entry.size);
-    Ok(has_size && read_in_parts(host, path, 0..entry.size, |_, _| Ok(()))?.matches(entry))
 }
 
 /// Returns the major and minor version, or `None` if the version is invalid and so matches nothing.

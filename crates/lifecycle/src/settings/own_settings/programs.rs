@@ -7,7 +7,7 @@ use host::Observe;
 use kubeadm::Context;
 use kubeadm::actions::bundled::layout::Layout;
 use kubeadm::actions::bundled::offer::is_of_control_plane;
-use kubeadm::actions::bundled::{ITSELF, KUBELET};
+use kubeadm::actions::bundled::{ITSELF, KUBELET, has_content};
 use kubeadm::actions::node::known_runtime::KnownRuntime;
 use kubeadm::network::BUNDLED_MANIFESTS;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
@@ -99,10 +99,7 @@ pub(super) async fn compare(
             changes
                 .programs
                 .extend((has_runtime || !Layout::is_of_runtime(inner)).then(|| altered(name, entry)));
-        } else if written(&path)
-            && !layout.changes(inner)
-            && !entry.is(&host.read(&path)?.unwrap_or_default())
-        {
+        } else if written(&path) && !layout.changes(inner) && !has_content(host, &path, entry)? {
             changes.unexplained.push(name);
         }
     }
