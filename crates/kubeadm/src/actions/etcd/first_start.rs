@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use cluster::artifacts::layout::MANIFESTS_DIR;
 use cluster::artifacts::static_pod::Component;
-use cluster::kube::{Deadline, Poll};
 use cri::{CgroupDriver, Limits, Program, Runtime};
 use host::{Diagnostic, Host, KeepTop};
+use tokio::time::sleep;
 
 use super::founding::found_no_cluster;
-use super::member_host::DATA;
+use super::member_host::{DATA, stored_members};
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::{health, trial};
 use crate::actions::error::ChangeError;
@@ -23,6 +23,9 @@ use crate::{Context, Event};
 
 /// A single member elects itself within a second.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The data is written here, below the data directory, and gets its place only when it is whole.
+const STAGING: &str = "first-start";
 
 /// What the first start needs besides the manifest.
 #[derive(Clone, Debug)]
@@ -44,55 +47,58 @@ pub(super) async fn perform(
     let host = context.host;
     let Some(manifest) = Manifest::read(host, Component::Etcd)? else { return Ok(()) };
     let Some(directory) = manifest.file("data-dir") else { return Ok(()) };
-    if host.info(&directory.join(DATA))?.is_some() {
+    let (data, staging) = (directory.join(DATA), directory.join(STAGING));
+    if host.info(&data)?.is_some() {
         return Ok(());
     }
-    // A patch may mount the directory at another path, or bring files that this container lacks.
-    let program = trial::program(Component::Etcd.name(), manifest.pod())
-        .filter(|_| manifest.argument("data-dir").map(Path::new) == Some(&directory))
-        .map(|it| Program {
-            sees: vec![wanted.certificates.clone()],
-            changes: vec![directory.clone()],
-            ..it
-        });
-    let started = match program {
-        Some(program) => start(host, api, wanted, &program).await?,
-        None => Err("its data directory is mounted at another path".into()),
+    let started = match trial::program(Component::Etcd.name(), manifest.pod()) {
+        Some(mut program) if manifest.argument("wal-dir").is_none() => {
+            program.command.push(format!("--data-dir={}", staging.display()));
+            (program.sees, program.changes) = (vec![wanted.certificates.clone()], vec![directory.clone()]);
+            start(host, api, wanted, &program, &staging).await?
+        }
+        _ => Err("its Pod has an unusual command".into()),
     };
-    if let Err(reason) = started {
-        host.remove_tree(&directory.join(DATA), KeepTop::Remove)?;
-        context.tell(Event::warning(format!(
+    match started {
+        // The manifest comes first: a run that is killed in between finds no data, and begins again.
+        Ok(()) => {
+            found_no_cluster(host)?;
+            host.rename(&staging.join(DATA), &data)?;
+            etcd_user::observe(host)?.map_or(Ok(()), |user| etcd_user::give_data(host, &directory, user))?;
+        }
+        Err(reason) => context.tell(Event::warning(format!(
             "until this node's first upgrade, its etcd founds a new cluster if its data is lost, because it did not start outside its Pod: {reason}"
-        )));
-        return Ok(());
+        ))),
     }
-    etcd_user::observe(host)?.map_or(Ok(()), |user| etcd_user::give_data(host, &directory, user))?;
-    Ok(found_no_cluster(host)?)
+    Ok(host.remove_tree(&staging, KeepTop::Remove)?)
 }
 
-/// Runs etcd until it is healthy. The inner error says why it has not become so. Afterwards, etcd is known to have stopped.
+/// Runs etcd until it has founded its cluster in `staging`. The inner error says why it has not. Afterwards, etcd is known to have stopped.
 async fn start(
     host: &dyn Host,
     api: &ApiAccess,
     wanted: &FirstStart,
     program: &Program,
+    staging: &Path,
 ) -> Result<Result<(), String>, ChangeError> {
     let failed =
         |source| ChangeError::Runtime { context: "cannot start etcd for the first time".into(), source };
     let target = health::target(host, Path::new(MANIFESTS_DIR), Component::Etcd, "")?;
     let runtime = Runtime::connect(&wanted.cri_socket, Limits::default()).await.map_err(failed)?;
+    // This ends the etcd of a killed run.
     let workbench = match runtime.workbench(trial::POD, Path::new(trial::LOGS), wanted.cgroup_driver).await {
         Ok(workbench) => workbench,
         Err(e) => return Ok(Err(Diagnostic::of(&e).one_line())),
     };
-    let healthy = async {
-        let mut poll = Poll::local();
-        while !health::is_healthy(&target, api, host).await {
-            poll.pause(Deadline::after(START_TIMEOUT)).await;
+    host.remove_tree(staging, KeepTop::Remove)?;
+    let founded = async {
+        // `reset` reads the members from the database, which etcd writes a moment after its log.
+        while !health::is_healthy(&target, api, host).await || stored_members(host, staging).is_empty() {
+            sleep(POLL_INTERVAL).await;
         }
     };
     let outcome = tokio::select! {
-        () = healthy => Ok(()),
+        () = founded => Ok(()),
         ended = workbench.run(program, START_TIMEOUT) => Err(match ended {
             Ok(ended) => format!("it exited with {}", ended.exit_code),
             Err(e) => Diagnostic::of(&e).one_line(),
@@ -100,7 +106,5 @@ async fn start(
     };
     workbench.remove().await.map_err(failed)?;
     trial::clear(host);
-    // Another etcd may have answered on that port.
-    let has_data = program.changes.iter().all(|directory| host.exists(&directory.join(DATA)));
-    Ok(outcome.and_then(|()| if has_data { Ok(()) } else { Err("it has written no data".into()) }))
+    Ok(outcome)
 }
