@@ -22,6 +22,8 @@ pub struct FormerKubelet {
     program: PathBuf,
     /// Beside the program, so that a rollback needs no free space.
     pub copy: PathBuf,
+    /// The new kubelet is copied here first, so that the service lacks its program only between two renames.
+    staging: PathBuf,
 }
 
 impl FormerKubelet {
@@ -29,6 +31,7 @@ impl FormerKubelet {
     pub(crate) fn locate(host: &dyn Observe, version: &str) -> Result<Option<Self>, HostError> {
         let with_copy = |program: PathBuf| Self {
             copy: program.with_file_name(format!("kubelet.before-{version}")),
+            staging: program.with_file_name(format!("kubelet.for-{version}")),
             program,
         };
         Ok(Layout::observe(host)?.place(KUBELET).map(with_copy))
@@ -39,21 +42,20 @@ impl FormerKubelet {
         Ok(host.info(&self.copy)?.is_some())
     }
 
-    /// Installs the new kubelet. The former one keeps running. Returns `false` if that fails, as on a full disk: the node then has
-    /// the former one, and a later step reports why the new one cannot be installed.
+    /// Installs the new kubelet. The former one keeps running. Returns `false` if that fails, as on a full disk: a later step reports why the new one cannot be installed.
     pub(crate) fn replace(&self, host: &dyn Host, new: &Bundled) -> Result<bool, HostError> {
+        if new.package.install(host, &new.entry, &self.staging, new.entry.mode).is_err() {
+            return Ok(false);
+        }
         if !self.is_kept(host)? {
             host.rename(&self.program, &self.copy)?;
         }
-        let is_installed = new.perform(host).is_ok();
-        if !is_installed {
-            self.restore(host)?;
-        }
-        Ok(is_installed)
+        host.replace_file(&self.staging, &self.program).map(|()| true)
     }
 
     /// Puts the former kubelet back for the next start of the service. Returns whether one was kept.
     pub(crate) fn restore(&self, host: &dyn Host) -> Result<bool, HostError> {
+        host.remove_file(&self.staging)?;
         let is_kept = self.is_kept(host)?;
         if is_kept {
             host.replace_file(&self.copy, &self.program)?;
