@@ -1,7 +1,8 @@
 //! Starts control-plane components briefly, before the kubelet does: customized ones to test their arguments, and etcd to found its cluster.
 
 use cluster::api::feature_gates::ROOTLESS_CONTROL_PLANE;
-use cluster::api::internal::InitConfiguration;
+use cluster::api::internal::{Arg, InitConfiguration};
+use cluster::api::schema::GoDuration;
 use cri::CgroupDriver;
 
 use crate::actions::components::change::ComponentChange;
@@ -10,6 +11,7 @@ use crate::actions::etcd::change::EtcdChange;
 use crate::actions::etcd::first_start::FirstStart;
 use crate::change::Change;
 use crate::control_plane::artifacts::Artifacts;
+use crate::observed::shutdown_delay;
 use crate::plan::Step;
 use crate::preflight::IgnoredChecks;
 use crate::{Context, Difference};
@@ -27,8 +29,9 @@ pub(super) fn plan(
         &cluster.controller_manager.extra_args,
         &cluster.scheduler.extra_args,
     ];
-    let is_ordinary =
-        arguments.iter().all(|arguments| arguments.is_empty()) && config.patches_directory.is_none();
+    // Each cluster with an endpoint gets a shutdown delay, and any duration is accepted.
+    let is_known = |it: &Arg| it.name == shutdown_delay::ARGUMENT && it.value.parse::<GoDuration>().is_ok();
+    let is_ordinary = arguments.into_iter().flatten().all(is_known) && config.patches_directory.is_none();
     if is_ordinary || config.dry_run || !context.does(Difference::TestsArguments) {
         return None;
     }
