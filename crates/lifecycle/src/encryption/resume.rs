@@ -94,7 +94,7 @@ pub(super) async fn carry_out(
                 plan.store(site).await?;
                 continue;
             }
-            StepResult::Here => match nodes_behind(site, &plan).await? {
+            StepResult::Here => match nodes_behind(site, &plan, limits).await? {
                 Some(nodes) => nodes,
                 None => continue,
             },
@@ -195,26 +195,33 @@ async fn take_step(
 
 /// The other nodes on which the command has to run in this step. Once all have the file, this one waits for their API servers,
 /// which so share the minute until they read it. `None` if another node has changed the plan meanwhile.
-async fn nodes_behind(site: &Site<'_>, plan: &Plan) -> Result<Option<Vec<String>>, EncryptionError> {
+async fn nodes_behind(
+    site: &Site<'_>,
+    plan: &Plan,
+    limits: Limits,
+) -> Result<Option<Vec<String>>, EncryptionError> {
     let wanted = hash(plan.file());
-    let (deadline, mut announced) = (Deadline::after(site.limit), None);
+    let (deadline, mut announced) =
+        (Deadline::after(limits.others.unwrap_or(site.limit).min(site.limit)), None);
     loop {
         let mut behind = survey(site).await?;
-        behind.retain(|server| !server.has(&wanted) && server.name != site.node);
-        let (loading, others): (Vec<_>, Vec<_>) = behind.into_iter().partition(|server| {
-            plan.written.contains(&server.name) && server.report.is_ok() && !deadline.passed()
-        });
-        let names = |servers: Vec<Server>| Vec::from_iter(servers.into_iter().map(|server| server.name));
+        behind.retain(|server| !server.has(&wanted));
+        let is_own_behind = behind.extract_if(.., |server| server.name == site.node).count() > 0;
+        let is_loading = |server: &Server| plan.written.contains(&server.name) && server.report.is_ok();
+        let names = |servers: &[Server]| Vec::from_iter(servers.iter().map(|server| server.name.clone()));
+        let others = Vec::from_iter(behind.extract_if(.., |server| !is_loading(server)));
         if !plan.is_current(site).await? {
             return Ok(None);
         }
-        if !others.is_empty() {
-            return Ok(Some(names(others)));
+        // A run that waits for the other nodes does not keep them from getting the file.
+        if is_own_behind && (others.is_empty() || limits.others.is_some()) {
+            wait_until_loaded(site, plan).await?;
+            continue;
         }
-        if loading.is_empty() {
-            return wait_until_loaded(site, plan).await.map(|()| Some(Vec::new()));
+        if !others.is_empty() || behind.is_empty() || deadline.passed() {
+            return Ok(Some(names(if others.is_empty() { &behind } else { &others })));
         }
-        let loading = names(loading).join(", ");
+        let loading = names(&behind).join(", ");
         if announced.as_ref() != Some(&loading) {
             site.context
                 .say(format!("Waiting for the API servers of {loading}, which read the keys once a minute."));
