@@ -112,7 +112,12 @@ case $last in
     ;;
 esac
 echo "kubewright-host 0 $(has machine || uname -m) /dev/sda 100000000 0 100000000 0% /var/lib"
-while read -r question; do
+# The requests of one line have tabs between them.
+tab=$(printf '\t') line=
+while [ -n "$line" ] || read -r line; do
+    question=${line%%"$tab"*}
+    line=${line#"$question"}
+    line=${line#"$tab"}
     case $question in
     '') continue ;;
     '"facts"') echo "{\"Ok\":$(facts)}"; continue ;;

@@ -67,8 +67,8 @@ pub(super) struct Sessions {
     pub(super) locks: BTreeMap<String, String>,
     /// The host through which the cluster is locked.
     pub(super) reserved_by: Option<String>,
-    /// The host that has made an invitation which is still valid.
-    pub(super) invited_by: Option<String>,
+    /// The host that has made it, for each invitation that is still valid.
+    pub(super) invited_by: Vec<String>,
     /// Whether an agent had to delete an invitation, because the run had not.
     pub(super) has_abandoned_invitation: bool,
     /// The hosts that have yet to be locked and then observed again.
@@ -90,7 +90,7 @@ impl Sessions {
     pub(super) fn end(&mut self, host: &str) {
         self.locks.remove(host);
         self.reserved_by.take_if(|member| member == host);
-        self.has_abandoned_invitation |= self.invited_by.take_if(|member| member == host).is_some();
+        self.has_abandoned_invitation |= self.invited_by.extract_if(.., |member| member == host).count() > 0;
     }
 
     /// Panics unless the run may make this change.
@@ -229,10 +229,10 @@ impl Cluster {
         let machine = self.machines.get_mut(host).unwrap();
         match name {
             "invite" => {
-                sessions.invited_by = Some(host.into());
+                sessions.invited_by.push(host.into());
                 return json!({ "token": "abcdef.0123456789abcdef", "key": (argument["is_control_plane"] == true).then_some("key") });
             }
-            "withdraw" => sessions.invited_by = None,
+            "withdraw" => _ = sessions.invited_by.pop(),
             "begin" => machine.facts.is_unsettled = machine.facts.node.is_some(),
             "settle" => machine.facts.is_unsettled = false,
             "received" => machine.has_recorded_settings = true,
@@ -310,7 +310,7 @@ impl Cluster {
                 self.register_with_cloud(host, &documents()[0]);
             }
             ["join", ..] => {
-                assert!(sessions.invited_by.is_some(), "{host} joins without an invitation");
+                assert!(!sessions.invited_by.is_empty(), "{host} joins without an invitation");
                 self.become_node(host, documents()[0]["controlPlane"].is_object());
                 self.register_with_cloud(host, &documents()[0]);
             }

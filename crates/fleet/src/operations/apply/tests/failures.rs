@@ -63,7 +63,7 @@ fn check_failed_run(log: &Log, call: &str, mishap: Mishap, case: &str) {
     }
     let sessions = &log.sessions;
     assert!(sessions.locks.is_empty() && sessions.reserved_by.is_none(), "{case}: {sessions:?}");
-    assert!(sessions.invited_by.is_none(), "{case}: {sessions:?}");
+    assert!(sessions.invited_by.is_empty(), "{case}: {sessions:?}");
     let can_withdraw = mishap == Mishap::Refusal && call != "withdraw";
     assert!(!(can_withdraw && sessions.has_abandoned_invitation), "{case}: {log:?}");
     if call == "renewUnits" {
@@ -73,10 +73,12 @@ fn check_failed_run(log: &Log, call: &str, mishap: Mishap, case: &str) {
 
 #[test]
 fn the_creation_of_a_cluster_survives_a_failure_at_each_step() {
-    assert_eq!(
-        fail_each_call(&World::of_empty_hosts(VERSION)),
-        ["cp1 withdraw", "cp1 withdraw", "cp1 confirm", "cp1 facts", "cp1 backupKey"]
-    );
+    // Hosts that join side by side have no order in which their calls could be counted.
+    for left_out in ["- {name: cp2, role: control-plane}\n", "- {name: w1, labels: {tier: web}}\n"] {
+        let mut world = World::of_empty_hosts(VERSION);
+        world.edit(left_out, "");
+        assert_eq!(fail_each_call(&world), ["cp1 withdraw", "cp1 confirm", "cp1 facts", "cp1 backupKey"]);
+    }
 }
 
 #[test]
