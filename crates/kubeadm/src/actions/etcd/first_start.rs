@@ -84,7 +84,10 @@ async fn start(
     let failed =
         |source| ChangeError::Runtime { context: "cannot start etcd for the first time".into(), source };
     let target = health::target(host, Path::new(MANIFESTS_DIR), Component::Etcd, "")?;
-    let runtime = Runtime::connect(&wanted.cri_socket, Limits::default()).await.map_err(failed)?;
+    let runtime = match Runtime::connect(&wanted.cri_socket, Limits::default()).await {
+        Ok(runtime) => runtime,
+        Err(e) => return Ok(Err(Diagnostic::of(&e).one_line())),
+    };
     // This ends the etcd of a killed run.
     let workbench = match runtime.workbench(trial::POD, Path::new(trial::LOGS), wanted.cgroup_driver).await {
         Ok(workbench) => workbench,
