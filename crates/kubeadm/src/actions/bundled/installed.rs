@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 use bundle::Entry;
-use host::{HostError, Observe};
+use host::{FileKind, HostError, Observe};
 
 use super::parts::read_in_parts;
 
@@ -16,7 +16,10 @@ static DIGESTS: Mutex<BTreeMap<(PathBuf, SystemTime), String>> = Mutex::new(BTre
 
 /// Whether a file, or the target of a link, has the content of an entry.
 pub fn has_content(host: &dyn Observe, path: &Path, entry: &Entry) -> Result<bool, HostError> {
-    let Some(path) = host.canonical(path)? else { return Ok(false) };
+    let is_link = host.info(path)?.is_some_and(|info| info.kind == FileKind::Link);
+    let Some(path) = (if is_link { host.canonical(path)? } else { Some(path.to_owned()) }) else {
+        return Ok(false);
+    };
     if host.info(&path)?.is_none_or(|info| info.size != entry.size) {
         return Ok(false);
     }
