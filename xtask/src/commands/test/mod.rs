@@ -47,9 +47,11 @@ pub const FLAGS: &[Flag] = &[
     },
 ];
 
-/// Selects the cases that are compared with the previous release: those about configuration files. `cargo xtask campaign
-/// releases` compares the rest, and the other releases, each of which takes minutes to compile.
-const CASES_OF_PREVIOUS_RELEASE: &str = "files/config/,files/v1beta3/";
+/// Selects the cases that are compared with the oldest release, whose kubeadm the end-to-end tests need anyway: those about configuration
+/// files. `files/v1beta3/init` is not among them, because the imitated patch release orders arguments differently. `cargo xtask campaign
+/// kubeadm-releases` compares all cases with all releases, each of which takes minutes to compile.
+const CASES_OF_OLDEST_RELEASE: &str =
+    "files/config/,files/v1beta3/limits,files/v1beta3/what-it-does-not-have,files/v1beta3/join";
 
 const LOWEST_PRIORITY: i32 = 19;
 
@@ -124,7 +126,7 @@ fn build_components_meanwhile(mut progress: &Progress) {
     }
 }
 
-/// Gives the program and the kubeadm of the two newest releases the same input, and does the same with kubectl and Helm.
+/// Gives the program and the kubeadm of the newest and the oldest release the same input, and does the same with kubectl and Helm.
 fn compare(
     lab: &Lab,
     set: &ComponentSet,
@@ -143,17 +145,15 @@ fn compare(
         filter: "",
     };
     differential::run(newest, &mut report)?;
-    if let Some(version) = components::releases().find(|version| version != DEFAULT_VERSION) {
-        tell(&format!("a part of them against {version}"));
-        let reference = lab::components::ensure_reference(&lab.dirs().cache, &version, &mut progress)?;
-        let older = Comparison {
-            version: &version,
-            reference: &reference,
-            filter: CASES_OF_PREVIOUS_RELEASE,
-            ..newest
-        };
-        differential::run(older, &mut report)?;
-    }
+    let [_, oldest] = lab::components::ensure_oldest_upgrade(&lab.dirs().cache, &mut progress)?;
+    tell(&format!("a part of them against {}", oldest.version));
+    let older = Comparison {
+        version: &oldest.version,
+        reference: &oldest.kubeadm_reference,
+        filter: CASES_OF_OLDEST_RELEASE,
+        ..newest
+    };
+    differential::run(older, &mut report)?;
     tell("manifests and values against kubectl and Helm");
     other_tools::run(&set.kubectl, &mut report)?;
     Ok(report)
