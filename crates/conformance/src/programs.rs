@@ -7,7 +7,7 @@ use bundle::{CONFORMANCE, ROOT};
 use host::facts::architecture;
 use host::files::FileSpec;
 use kubeadm::Context;
-use kubeadm::actions::bundled::{BundleRelease, Package, Pin, read};
+use kubeadm::actions::bundled::{BundleRelease, Package, Pin};
 
 use crate::ConformanceError;
 
@@ -20,7 +20,6 @@ pub const IMAGE_LIST: &str = "images.txt";
 /// A bundle with tests, and the cache for its programs.
 #[derive(Clone, Debug)]
 pub struct Programs {
-    path: PathBuf,
     package: Package,
     /// The directory of the extracted programs, which the next run with the same bundle reuses.
     directory: PathBuf,
@@ -35,7 +34,7 @@ impl Programs {
         cache: &Path,
     ) -> Result<Self, ConformanceError> {
         let package = Package::open(context, path, pin, architecture(), BundleRelease::ReleaseOf(version))?;
-        Self::new(path, package, cache)
+        Self::new(package, cache)
     }
 
     /// Opens a bundle for a machine that belongs to no cluster yet.
@@ -44,12 +43,12 @@ impl Programs {
         (path, pin): (&Path, &Pin),
         cache: &Path,
     ) -> Result<Self, ConformanceError> {
-        Self::new(path, Package::open(context, path, pin, architecture(), BundleRelease::Any)?, cache)
+        Self::new(Package::open(context, path, pin, architecture(), BundleRelease::Any)?, cache)
     }
 
-    fn new(path: &Path, package: Package, cache: &Path) -> Result<Self, ConformanceError> {
+    fn new(package: Package, cache: &Path) -> Result<Self, ConformanceError> {
         let digest = package.verified().digest.chars().take(16).collect::<String>();
-        Ok(Self { path: path.to_owned(), package, directory: cache.join("conformance").join(digest) })
+        Ok(Self { package, directory: cache.join("conformance").join(digest) })
     }
 
     /// The image archives for the tests, including the pause image.
@@ -91,10 +90,10 @@ impl Programs {
 
     /// Reads a file of the bundle.
     pub fn content(&self, context: Context<'_>, wanted: &str) -> Result<Vec<u8>, ConformanceError> {
-        let verified = self.package.verified();
-        let entry = verified.manifest.files.iter().find(|entry| entry.path == wanted);
-        let entry = entry.ok_or_else(|| ConformanceError::NoTests { path: self.path.clone() })?;
-        Ok(read(context.host, &self.path, verified, entry)?)
+        let file = self.package.file();
+        let entry = file.contents.manifest.files.iter().find(|entry| entry.path == wanted);
+        let entry = entry.ok_or_else(|| ConformanceError::NoTests { path: file.path.clone() })?;
+        Ok(file.read(context.host, entry)?)
     }
 
     fn take_out(&self, context: Context<'_>, wanted: &str) -> Result<PathBuf, ConformanceError> {

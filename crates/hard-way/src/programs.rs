@@ -54,11 +54,12 @@ impl Programs {
 
     pub fn unpack(&self, context: Context<'_>) -> Result<(), HardWayError> {
         let host = context.host;
-        let verified = bundled::verify(host, &self.bundle, &self.pin)?;
+        let verified = bundled::VerifiedFile::open(host, &self.bundle, &self.pin)?;
         let find = |is_it: &dyn Fn(&Entry) -> bool, name: &'static str| {
             let lacking = || HardWayError::NoProgram { bundle: self.bundle.clone(), program: name };
-            let entry = verified.manifest.files.iter().find(|entry| is_it(entry)).ok_or_else(lacking)?;
-            Ok::<_, HardWayError>(bundled::read(host, &self.bundle, &verified, entry)?)
+            let entry =
+                verified.contents.manifest.files.iter().find(|entry| is_it(entry)).ok_or_else(lacking)?;
+            Ok::<_, HardWayError>(verified.read(host, entry)?)
         };
         let write = |name: &str, content: &[u8]| {
             host.write_file(&FileSpec::new(&self.directory.join(name), MODE, content))

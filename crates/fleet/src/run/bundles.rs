@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use cluster::api::http_proxy::HttpProxy;
 use host::Observe;
-use kubeadm::actions::bundled::{Pin, read_program, verify};
+use kubeadm::actions::bundled::{Pin, VerifiedFile};
 use kubeadm::observed::containerd::{NAME, version_in};
 use upstream::containerd::ContainerdVersion;
 
@@ -51,16 +51,15 @@ pub fn verify_named(
     let mut supplies = Supplies::default();
     for processor in for_kubernetes.union(&for_runtime) {
         let Some(bundle) = file.bundle.for_processor(processor) else { continue };
-        let verified = verify(host, &bundle.path, &Pin::Unpinned).map_err(FleetError::Bundle)?;
-        let (found, wanted) = (&verified.manifest.kubernetes_version, &file.kubernetes_version);
+        let verified = VerifiedFile::open(host, &bundle.path, &Pin::Unpinned).map_err(FleetError::Bundle)?;
+        let (found, wanted) = (&verified.contents.manifest.kubernetes_version, &file.kubernetes_version);
         if for_kubernetes.contains(processor) && found != wanted {
             let reason =
                 format!("{} has Kubernetes {found}, and the file asks for {wanted}", bundle.path.display());
             let help = format!("kubewright bundle create --kubernetes-version {wanted}");
             return Err(FleetError::Usage { reason, help });
         }
-        let program =
-            for_runtime.contains(processor).then(|| read_program(host, &bundle.path, &verified, NAME));
+        let program = for_runtime.contains(processor).then(|| verified.read_program(host, NAME));
         let offered = program
             .transpose()
             .map_err(FleetError::Bundle)?
@@ -76,7 +75,7 @@ pub fn verify_named(
             return Err(FleetError::Usage { reason, help });
         }
         let has_runtime = offered.is_some() && offered == file.containerd();
-        let supply = Supply::new(host, &bundle.path, verified);
+        let supply = Supply::new(host, verified);
         supplies.runtime.extend(has_runtime.then(|| (*processor, supply.clone())));
         supplies.kubernetes.insert(processor, supply);
     }
@@ -97,7 +96,9 @@ pub fn download_missing<E: From<FleetError>>(
     let proxy_of_file = file.proxy_for_downloads();
     let proxy = proxy_of_file.as_ref();
     let open = |(path, pin): (PathBuf, Pin)| {
-        verify(host, &path, &pin).map(|bundle| Supply::new(host, &path, bundle)).map_err(FleetError::Bundle)
+        VerifiedFile::open(host, &path, &pin)
+            .map(|bundle| Supply::new(host, bundle))
+            .map_err(FleetError::Bundle)
     };
     for architecture in for_kubernetes.into_iter().filter(|_| file.bundle.0.is_empty()) {
         let wanted = |version| WantedBundle::Kubernetes {

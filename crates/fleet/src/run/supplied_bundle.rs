@@ -1,10 +1,8 @@
 //! Uploads to a host what it lacks and needs of a bundle. That part is a bundle too, which the host verifies against its own digest.
 
-use std::path::{Path, PathBuf};
-
-use bundle::{Entry, Verified};
+use bundle::Entry;
 use host::Observe;
-use kubeadm::actions::bundled::error::PrepareError;
+use kubeadm::actions::bundled::VerifiedFile;
 use kubeadm::actions::bundled::offer::{Offer, is_needed};
 use lifecycle::settings::own_settings::BundleContents;
 use lifecycle::settings::own_settings::requests::OfferBundle;
@@ -21,8 +19,7 @@ const RUNTIME_BUNDLE: &str = "runtime-bundle";
 /// A verified bundle on this machine.
 #[derive(Clone, Debug)]
 pub struct Supply {
-    path: PathBuf,
-    bundle: Verified,
+    bundle: VerifiedFile,
     images_of_control_planes: Offer,
     images_of_workers: Offer,
 }
@@ -41,27 +38,27 @@ impl UploadedBundle {
 }
 
 impl Supply {
-    pub(super) fn new(host: &dyn Observe, path: &Path, bundle: Verified) -> Self {
+    pub(super) fn new(host: &dyn Observe, bundle: VerifiedFile) -> Self {
         let [images_of_control_planes, images_of_workers] =
-            [true, false].map(|has_control_plane| Offer::of_images(host, path, &bundle, has_control_plane));
-        Self { path: path.into(), bundle, images_of_control_planes, images_of_workers }
+            [true, false].map(|has_control_plane| Offer::of_images(host, &bundle, has_control_plane));
+        Self { bundle, images_of_control_planes, images_of_workers }
     }
 
     /// The summary of the bundle that a node records.
     pub(super) fn contents(&self, host: &HostSpec) -> BundleContents {
-        BundleContents::from(self.bundle.manifest.clone()).for_node(host.role == Role::ControlPlane)
+        BundleContents::from(self.bundle.contents.manifest.clone()).for_node(host.role == Role::ControlPlane)
     }
 
     /// Uploads all that an empty host needs for its role.
     pub(super) fn upload_for_new_node(&self, site: Site<'_>) -> Result<UploadedBundle, FleetError> {
         self.upload(site, BUNDLE, |entry| {
-            is_needed(&self.bundle, entry, site.host.role == Role::ControlPlane)
+            is_needed(&self.bundle.contents, entry, site.host.role == Role::ControlPlane)
         })
     }
 
     /// Uploads what a node lacks for its upgrade. Nothing is sent if an earlier call has left the same files there.
     pub(super) fn upload_for_upgrade(&self, site: Site<'_>) -> Result<UploadedBundle, FleetError> {
-        self.upload_lacking(site, BUNDLE, self.images(site.host).with_programs(&self.bundle))
+        self.upload_lacking(site, BUNDLE, self.images(site.host).with_programs(&self.bundle.contents))
     }
 
     /// Uploads the programs, among which is containerd.
@@ -92,10 +89,10 @@ impl Supply {
         name: &str,
         is_sent: impl Fn(&Entry) -> bool,
     ) -> Result<UploadedBundle, FleetError> {
-        let unusable = |source| FleetError::Bundle(PrepareError::Bundle { path: self.path.clone(), source });
-        let excerpt = self.bundle.excerpt(is_sent).map_err(unusable)?;
+        let unusable = |source| FleetError::Bundle(self.bundle.unusable(source));
+        let excerpt = self.bundle.contents.excerpt(is_sent).map_err(unusable)?;
         let digest = format!("sha256:{}", excerpt.digest);
-        let path = site.connection.bring_file(name, &Upload::of_excerpt(&self.path, excerpt))?;
+        let path = site.connection.bring_file(name, &Upload::of_excerpt(&self.bundle.path, excerpt))?;
         Ok(UploadedBundle { path, digest })
     }
 }

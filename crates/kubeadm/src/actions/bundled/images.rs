@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::{fmt, io};
 
-use bundle::{ArchivedImage, Checksum, Entry};
+use bundle::{ArchivedImage, Entry};
 use cri::Runtime;
 use host::action::Action;
 use host::commands::LargeInput;
@@ -14,8 +13,7 @@ use host::parallel::in_parallel;
 use host::{Host, HostError, Observe};
 
 use super::error::PrepareError;
-use super::parts::read_range;
-use super::{Bundled, Package, copy, doing};
+use super::{Bundled, Package, VerifiedFile, doing};
 use crate::Context;
 use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::observed::kubelet_settings::KubeletSettings;
@@ -42,7 +40,7 @@ impl Package {
         host: &dyn Observe,
         runtime: Option<&Runtime>,
     ) -> Vec<(&Entry, Presence)> {
-        let tables: Vec<_> = self.images().map(|archive| self.images_in(host, archive)).collect();
+        let tables: Vec<_> = self.images().map(|archive| self.file.images_in(host, archive)).collect();
         self.images().zip(compare_tables(&tables, runtime).await).collect()
     }
 }
@@ -109,7 +107,7 @@ fn are_independent(host: &dyn Observe, archives: &[Bundled]) -> bool {
     let mut references = BTreeSet::new();
     archives.iter().all(|Bundled { package, entry }| {
         let images =
-            package.images_in(host, entry).filter(|_| package.runtime.importers == CONTAINERD.importers);
+            package.file.images_in(host, entry).filter(|_| package.runtime.importers == CONTAINERD.importers);
         images.is_some_and(|images| images.into_iter().all(|image| references.insert(image.reference)))
     })
 }
@@ -120,7 +118,7 @@ pub fn import_sentence(archive: &Bundled) -> String {
 }
 
 pub(super) fn import(host: &dyn Host, package: &Package, entry: &Entry) -> Result<(), PrepareError> {
-    let archive = VerifiedArchive::verify(host, package, entry)?;
+    let archive = VerifiedArchive::of(host, package, entry)?;
     let mut done = Ok(());
     for importer in package.runtime.importers {
         done = host.act(Action::ImportImages(&archive, *importer));
@@ -134,44 +132,37 @@ pub(super) fn import(host: &dyn Host, package: &Package, entry: &Entry) -> Resul
 /// An archive within a bundle. The runtime acts on each part as it arrives, so each is verified before it is passed on.
 pub(super) struct VerifiedArchive<'a> {
     host: &'a dyn Observe,
-    bundle: &'a Path,
+    bundle: &'a VerifiedFile,
+    entry: &'a Entry,
     range: Range<u64>,
-    /// The SHA-256 of the archive up to the end of each part.
-    digests: Vec<String>,
 }
 
 impl<'a> VerifiedArchive<'a> {
-    pub fn verify(host: &'a dyn Observe, package: &'a Package, entry: &Entry) -> Result<Self, PrepareError> {
-        let mut digests = Vec::new();
-        let range = copy(host, &package.path, &package.verified, entry, |_, checksum| {
-            digests.push(checksum.clone().sha256());
-            Ok(())
-        })?;
-        Ok(Self { host, bundle: &package.path, range, digests })
+    pub fn of(host: &'a dyn Observe, package: &'a Package, entry: &'a Entry) -> Result<Self, PrepareError> {
+        Ok(Self { host, bundle: &package.file, entry, range: package.file.range_of(entry)? })
     }
 }
 
 impl LargeInput for VerifiedArchive<'_> {
     fn parts(&self) -> Box<dyn Iterator<Item = Result<Vec<u8>, HostError>> + '_> {
-        let mut checksum = Checksum::default();
-        let parts = read_range(self.host, self.bundle, self.range.clone());
-        Box::new(parts.zip(&self.digests).map(move |(part, digest)| {
-            let part = part?;
-            checksum.add(&part);
-            if checksum.clone().sha256() == *digest {
-                return Ok(part);
-            }
-            Err(HostError::file(
+        let failed = |error| match error {
+            PrepareError::Host(error) => error,
+            _ => HostError::file(
                 "read",
-                self.bundle,
+                &self.bundle.path,
                 io::Error::other("it has changed since it was verified"),
-            ))
-        }))
+            ),
+        };
+        Box::new(
+            self.bundle
+                .parts(self.host, self.range.clone(), self.entry)
+                .map(move |part| part.map_err(failed)),
+        )
     }
 }
 
 impl fmt::Debug for VerifiedArchive<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "bytes {:?} of {}", self.range, self.bundle.display())
+        write!(formatter, "bytes {:?} of {}", self.range, self.bundle.path.display())
     }
 }

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
-use bundle::Entry;
+use bundle::{Checksum, Entry};
 use host::{FileKind, HostError, Observe};
 
-use super::parts::read_in_parts;
+use super::parts::PART;
 
 /// The SHA-256 of the files that this process has read, by path and time of modification. One run compares the same hundreds of
 /// megabytes several times.
@@ -28,7 +28,11 @@ pub fn has_content(host: &dyn Observe, path: &Path, entry: &Entry) -> Result<boo
     if let Some(known) = key.as_ref().and_then(|key| digests().get(key).cloned()) {
         return Ok(known == entry.sha256);
     }
-    let digest = read_in_parts(host, &path, 0..entry.size, |_, _| Ok(()))?.sha256();
+    let mut checksum = Checksum::default();
+    for offset in (0..entry.size).step_by(PART) {
+        checksum.add(&host.read_part(&path, offset, PART)?);
+    }
+    let digest = checksum.sha256();
     digests().extend(key.map(|key| (key, digest.clone())));
     Ok(digest == entry.sha256)
 }

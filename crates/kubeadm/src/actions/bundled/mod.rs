@@ -6,26 +6,24 @@ mod installed;
 pub mod layout;
 pub mod offer;
 mod parts;
+mod verified_file;
 
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bundle::{
-    ArchivedImage, Bundle, BundleError, CONFORMANCE, Checksum, Entry, IMAGE_TABLE_BYTES, IMAGES, Manifest,
-    ROOT, Verified, archived_images,
-};
+use bundle::{Bundle, CONFORMANCE, Entry, IMAGES, Manifest, ROOT, Verified};
 use cluster::api::version::KubernetesVersion;
 use host::files::FileSpec;
-use host::{Host, HostError, Observe};
+use host::{Host, Observe};
 use upstream::containerd::UpgradeObstacle;
 
 pub use images::{Presence, import_archives, import_images, import_sentence};
 pub use installed::has_content;
+pub use verified_file::VerifiedFile;
 
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::layout::Layout;
-use crate::actions::bundled::parts::{PART, Parts, read_in_parts};
+use crate::actions::bundled::parts::{PART, Parts};
 use crate::actions::host::replacement::{in_place_of, is_private};
 use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::context::event::node::NodeNotice;
@@ -73,94 +71,16 @@ pub enum BundleRelease<'a> {
 
 /// Reads a bundle's manifest without verifying its files.
 pub fn manifest(host: &dyn Observe, path: &Path) -> Result<Manifest, PrepareError> {
-    if host.info(path)?.is_none() {
-        return Err(PrepareError::NoBundle { path: path.to_owned() });
-    }
-    let source = Parts::of(host, path);
+    let source = Parts::of(host, path, |_| Ok(()))?;
     let opened =
         Bundle::open(source).map_err(|source| PrepareError::Bundle { path: path.to_owned(), source })?;
     Ok(opened.manifest().clone())
 }
 
-/// Reads the whole bundle, and checks that it is intact and matches the pin.
-pub fn verify(host: &dyn Observe, path: &Path, pin: &Pin) -> Result<Verified, PrepareError> {
-    let unusable = |source| PrepareError::Bundle { path: path.to_owned(), source };
-    if host.info(path)?.is_none() {
-        return Err(PrepareError::NoBundle { path: path.to_owned() });
-    }
-    let source = Parts::of(host, path);
-    let verified = Bundle::open(source).and_then(Bundle::verify).map_err(unusable)?;
-    match pin {
-        Pin::Digest(wanted) if *wanted != verified.digest => {
-            let (path, found) = (path.to_owned(), verified.digest);
-            Err(PrepareError::OtherBundle { path, found, wanted: wanted.clone() })
-        }
-        _ => Ok(verified),
-    }
-}
-
-/// Reads one file from a bundle. Its digest is checked again, because the bundle may have changed since it was
-/// verified.
-pub fn read(
-    host: &dyn Observe,
-    path: &Path,
-    verified: &Verified,
-    wanted: &Entry,
-) -> Result<Vec<u8>, PrepareError> {
-    let mut content = Vec::with_capacity(usize::try_from(wanted.size).unwrap_or_default());
-    copy(host, path, verified, wanted, |part, _| {
-        content.extend_from_slice(part);
-        Ok(())
-    })?;
-    Ok(content)
-}
-
-/// Like [`read`], in parts. They must not be used before this has succeeded. Returns where the file is in the bundle.
-fn copy(
-    host: &dyn Observe,
-    path: &Path,
-    verified: &Verified,
-    wanted: &Entry,
-    on_part: impl FnMut(&[u8], &Checksum) -> Result<(), HostError>,
-) -> Result<Range<u64>, PrepareError> {
-    let range = range_of(path, verified, wanted)?;
-    let checksum = read_in_parts(host, path, range.clone(), on_part)?;
-    if checksum.matches(wanted) { Ok(range) } else { Err(damaged(path, wanted)) }
-}
-
-/// Where a file is in its bundle.
-fn range_of(path: &Path, verified: &Verified, wanted: &Entry) -> Result<Range<u64>, PrepareError> {
-    let files = verified.files().map_err(|source| PrepareError::Bundle { path: path.to_owned(), source })?;
-    let (_, place) =
-        files.into_iter().find(|(entry, _)| *entry == wanted).ok_or_else(|| damaged(path, wanted))?;
-    Ok(place..place + wanted.size)
-}
-
-fn damaged(path: &Path, entry: &Entry) -> PrepareError {
-    PrepareError::Bundle { path: path.to_owned(), source: BundleError::Damaged { what: entry.path.clone() } }
-}
-
-/// Reads the program with this name from a bundle; `None` if it has none.
-pub fn read_program(
-    host: &dyn Observe,
-    path: &Path,
-    verified: &Verified,
-    name: &str,
-) -> Result<Option<Vec<u8>>, PrepareError> {
-    let end = format!("bin/{name}");
-    let entry = verified
-        .manifest
-        .files
-        .iter()
-        .find(|entry| entry.path.starts_with(ROOT) && entry.path.ends_with(&end));
-    entry.map(|entry| read(host, path, verified, entry)).transpose()
-}
-
 /// A bundle that is intact, matches its pin, and fits this machine and its cluster.
 #[derive(Clone, Debug)]
 pub struct Package {
-    path: PathBuf,
-    verified: Verified,
+    file: VerifiedFile,
     layout: Layout,
     /// The runtime that imports the images.
     runtime: &'static KnownRuntime,
@@ -175,10 +95,10 @@ impl Package {
         architecture: &'static str,
         wanted: BundleRelease<'_>,
     ) -> Result<Self, PrepareError> {
-        let verified = verify(context.host, path, pin)?;
+        let file = VerifiedFile::open(context.host, path, pin)?;
         let layout = Layout::observe(context.host)?;
-        let package = Self { path: path.to_owned(), verified, layout, runtime: &CONTAINERD };
-        let Verified { manifest, digest } = &package.verified;
+        let package = Self { file, layout, runtime: &CONTAINERD };
+        let Verified { manifest, digest } = package.verified();
         let is_windows = context.host.windows().is_some();
         if manifest.is_for_windows() != is_windows {
             let path = path.to_owned();
@@ -221,7 +141,7 @@ impl Package {
 
     /// Whether the bundle has the same minor version.
     pub(crate) fn is_for(&self, version: &KubernetesVersion) -> bool {
-        release(&self.verified.manifest.kubernetes_version) == Some((version.major, version.minor))
+        release(&self.verified().manifest.kubernetes_version) == Some((version.major, version.minor))
     }
 
     /// Where the files go.
@@ -261,13 +181,13 @@ impl Package {
 
     /// Returns the destination of the containerd binary.
     pub fn place_of_runtime(&self) -> Option<PathBuf> {
-        let mut files = self.verified.manifest.files.iter();
+        let mut files = self.verified().manifest.files.iter();
         self.place(files.find(|entry| entry.path.ends_with("/bin/containerd"))?)
     }
 
     /// Whether the host's containerd came from a bundle.
     pub fn has_installed_runtime(&self, host: &dyn Observe) -> bool {
-        self.layout.has_runtime_of(host, &self.verified.manifest.files)
+        self.layout.has_runtime_of(host, &self.verified().manifest.files)
     }
 
     /// Why the bundle's containerd must not replace the host's: it is older, or has known vulnerabilities.
@@ -281,14 +201,14 @@ impl Package {
 
     /// Reads the program with this name; `None` if the bundle has none.
     pub fn read_program(&self, host: &dyn Observe, name: &str) -> Result<Option<Vec<u8>>, PrepareError> {
-        read_program(host, &self.path, &self.verified, name)
+        self.file.read_program(host, name)
     }
 
     fn is_large_binary(&self, entry: &Entry) -> bool {
         entry.size > PART as u64 && entry.mode & 0o111 != 0 && !self.changes(entry)
     }
 
-    /// Writes a file as [`write_file`] does. It gets its name and `mode` only after its digest has been verified.
+    /// Writes a file as [`write_file`] does. It gets its name and `mode` only if all of it is as it was verified.
     pub fn install(
         &self,
         host: &dyn Host,
@@ -301,7 +221,9 @@ impl Package {
         };
         host.create_directories(directory, 0o755)?;
         let mut file = host.begin_file(path, mode)?;
-        copy(host, &self.path, &self.verified, entry, |part, _| file.append(part))?;
+        for part in self.file.parts(host, self.file.range_of(entry)?, entry) {
+            file.append(&part?)?;
+        }
         Ok(file.complete(&[])?)
     }
 
@@ -309,20 +231,24 @@ impl Package {
         entry.path.strip_prefix(ROOT).is_some_and(|inner| self.layout.changes(inner))
     }
 
+    /// Returns the bundle, whose files are not adapted to this machine.
+    pub fn file(&self) -> &VerifiedFile {
+        &self.file
+    }
+
     /// Returns the bundle's manifest and digest.
     pub fn verified(&self) -> &Verified {
-        &self.verified
+        &self.file.contents
     }
 
     /// Returns the Kubernetes version.
     pub fn version(&self) -> &str {
-        &self.verified.manifest.kubernetes_version
+        &self.verified().manifest.kubernetes_version
     }
 
-    /// Reads a file, adapted to this machine's layout. Its digest is checked again, because the bundle may have changed
-    /// since it was verified.
+    /// Reads a file, adapted to this machine's layout.
     pub fn read(&self, host: &dyn Observe, wanted: &Entry) -> Result<Vec<u8>, PrepareError> {
-        let content = read(host, &self.path, &self.verified, wanted)?;
+        let content = self.file.read(host, wanted)?;
         Ok(if self.changes(wanted) {
             self.layout.adapt(&wanted.path, &String::from_utf8_lossy(&content)).into_bytes()
         } else {
@@ -332,7 +258,7 @@ impl Package {
 
     /// Whether a file is Kubewright, rather than an upstream kubeadm in a custom bundle.
     pub fn is_itself(&self, entry: &Entry) -> bool {
-        is_itself(&self.verified.manifest, entry)
+        is_itself(&self.verified().manifest, entry)
     }
 
     /// The release of a Kubewright binary in the bundle; `None` if it has no mark.
@@ -341,38 +267,22 @@ impl Package {
         host: &dyn Observe,
         entry: &Entry,
     ) -> Result<Option<KubewrightRelease>, PrepareError> {
-        Ok(KubewrightRelease::in_range(host, &self.path, range_of(&self.path, &self.verified, entry)?)?)
+        Ok(KubewrightRelease::in_range(host, &self.file.path, self.file.range_of(entry)?)?)
     }
 
     /// The images that nodes need.
     pub fn images(&self) -> impl Iterator<Item = &Entry> {
-        self.verified.manifest.files.iter().filter(|entry| entry.path.starts_with(IMAGES))
-    }
-
-    /// The images of an archive, if its first bytes name them.
-    fn images_in(&self, host: &dyn Observe, archive: &Entry) -> Option<Vec<ArchivedImage>> {
-        images_in(host, &self.path, &self.verified, archive)
+        self.verified().manifest.files.iter().filter(|entry| entry.path.starts_with(IMAGES))
     }
 
     /// The images that nodes need, and those that only conformance tests run.
     fn all_images(&self) -> impl Iterator<Item = &Entry> {
-        self.images().chain(self.verified.manifest.files.iter().filter(|entry| is_image_of_tests(entry)))
+        self.images().chain(self.verified().manifest.files.iter().filter(|entry| is_image_of_tests(entry)))
     }
 }
 
 fn is_image_of_tests(entry: &Entry) -> bool {
     entry.path.starts_with(CONFORMANCE) && entry.path.ends_with(".tar")
-}
-
-fn images_in(
-    host: &dyn Observe,
-    path: &Path,
-    verified: &Verified,
-    archive: &Entry,
-) -> Option<Vec<ArchivedImage>> {
-    let place = range_of(path, verified, archive).ok()?.start;
-    let length = usize::try_from(archive.size).ok()?.min(IMAGE_TABLE_BYTES);
-    archived_images(&host.read_part(path, place, length).ok()?)
 }
 
 fn is_itself(manifest: &Manifest, entry: &Entry) -> bool {

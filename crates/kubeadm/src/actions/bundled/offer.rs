@@ -1,7 +1,6 @@
 //! Finds the files of a bundle that a host lacks and needs, before the bundle is sent there.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use bundle::{ArchivedImage, Entry, IMAGES, Manifest, ROOT, Verified};
 use cluster::artifacts::static_pod::Component;
@@ -11,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::images::{Presence, compare_tables};
 use super::layout::Layout;
-use super::{KUBELET, has_content, images_in, is_image_of_tests, is_upgraded};
+use super::{KUBELET, VerifiedFile, has_content, is_image_of_tests, is_upgraded};
 use crate::observed::kubelet_settings::KubeletSettings;
 
 /// Files of a bundle, as far as a host needs to know them to say which it lacks.
@@ -23,13 +22,14 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// The images of the bundle at `path` that a node with or without a control plane needs, also for conformance tests.
-    pub fn of_images(host: &dyn Observe, path: &Path, bundle: &Verified, has_control_plane: bool) -> Self {
+    /// The images of a bundle that a node with or without a control plane needs, also for conformance tests.
+    pub fn of_images(host: &dyn Observe, file: &VerifiedFile, has_control_plane: bool) -> Self {
+        let bundle = &file.contents;
         let files = || bundle.manifest.files.iter();
         let is_needed =
             |entry: &&Entry| entry.path.starts_with(IMAGES) && is_needed(bundle, entry, has_control_plane);
         let archives = files().filter(is_needed).chain(files().filter(|entry| is_image_of_tests(entry)));
-        let archives = archives.map(|entry| (entry.path.clone(), images_in(host, path, bundle, entry)));
+        let archives = archives.map(|entry| (entry.path.clone(), file.images_in(host, entry)));
         Self { programs: Vec::new(), archives: archives.collect() }
     }
 
@@ -90,9 +90,12 @@ pub fn is_of_control_plane(files: &[Entry], version: &str, entry: &Entry) -> boo
 
 #[cfg(test)]
 mod tests {
-    use bundle::{Bundle, Content, Source};
+    use std::path::Path;
+
+    use bundle::{Content, Source};
 
     use super::*;
+    use crate::actions::bundled::Pin;
     use crate::testbed::Testbed;
     use crate::testbed::fake_host::FakeHost;
 
@@ -112,14 +115,13 @@ mod tests {
         }));
         let mut bytes = Vec::new();
         bundle::write(&mut bytes, "v1.37.1", "amd64", &files).unwrap();
-        let bundle = Bundle::open(bytes.as_slice()).unwrap().verify().unwrap();
         let mut machine = FakeHost::ready();
         for inner in PROGRAMS {
             machine.file(&format!("/{inner}"), if outdated.contains(&inner) { "old" } else { "new" });
         }
         machine.file("/bundle", bytes);
-        let offer = Offer::of_images(&machine, Path::new("/bundle"), &bundle, has_control_plane)
-            .with_programs(&bundle);
+        let file = VerifiedFile::open(&machine, Path::new("/bundle"), &Pin::Unpinned).unwrap();
+        let offer = Offer::of_images(&machine, &file, has_control_plane).with_programs(&file.contents);
         let (lacking, _) =
             Testbed::new(machine).run(async |context| offer.lacking(context.host).await.unwrap());
         lacking.iter().map(|path| path.rsplit("bin/").next().unwrap().into()).collect()

@@ -127,7 +127,7 @@ fn a_large_file_is_installed_or_imported_only_as_it_was_verified() {
     Testbed::new(machine).run(async |context| {
         let package =
             Package::open(context, Path::new(PATH), &Pin::Unpinned, "amd64", BundleRelease::Any).unwrap();
-        let entry = &package.verified.manifest.files[0];
+        let entry = &package.verified().manifest.files[0];
         let path = package.place(entry).unwrap();
         let host = Overlay::over(context.host);
         package.install(&host, entry, &path, 0o755).unwrap();
@@ -139,12 +139,12 @@ fn a_large_file_is_installed_or_imported_only_as_it_was_verified() {
         write_file(&host, &path, 0o755, longer.as_bytes()).unwrap();
         assert!(!package.is_there(&host, entry).unwrap());
 
-        let archive = images::VerifiedArchive::verify(&host, &package, entry).unwrap();
+        let archive = images::VerifiedArchive::of(&host, &package, entry).unwrap();
         assert!(archive.parts().flat_map(Result::unwrap).eq(text.bytes()));
 
         bytes[PART] ^= 1;
         write_file(&host, Path::new(PATH), 0o600, &bytes).unwrap();
-        assert!(archive.parts().next().unwrap().is_err());
+        assert!(archive.parts().any(|part| part.is_err()));
         assert!(matches!(package.install(&host, entry, &path, 0o755), Err(PrepareError::Bundle { .. })));
         assert!(host.read(&path).unwrap().unwrap() == longer.as_bytes());
     });

@@ -118,7 +118,7 @@ mod tests {
     use std::sync::mpsc::Sender;
 
     use host::local::LocalHost;
-    use kubeadm::actions::bundled::verify;
+    use kubeadm::actions::bundled::VerifiedFile;
 
     use super::*;
 
@@ -129,8 +129,8 @@ mod tests {
 
     fn next_images(bundles: &mut ImageBundles<'_>) -> Vec<String> {
         let (path, pin) = bundles.next().unwrap().unwrap();
-        let verified = verify(&LocalHost::new(None), &path, &pin).unwrap();
-        verified.manifest.files.iter().filter_map(bundle::Entry::image).collect()
+        let verified = VerifiedFile::open(&LocalHost::new(None), &path, &pin).unwrap();
+        verified.contents.manifest.files.iter().filter_map(bundle::Entry::image).collect()
     }
 
     #[test]

@@ -24,7 +24,7 @@ use host::facts::architecture;
 use host::{Code, Diagnostic};
 use jiff::Timestamp;
 use kubeadm::actions::bundled::error::PrepareError;
-use kubeadm::actions::bundled::{BundleRelease, ITSELF, Package, Pin, import_images, verify};
+use kubeadm::actions::bundled::{BundleRelease, ITSELF, Package, Pin, VerifiedFile, import_images};
 use serde_json::json;
 
 use additions::Additions;
@@ -59,7 +59,7 @@ pub fn run(command: &Command<'_>, task: Bundle) -> Result<(), Failure> {
         Bundle::Create => create(command),
         Bundle::Verify => verify_all(command),
         Bundle::List => {
-            let manifest = look(command, &Pin::Unpinned)?.manifest;
+            let manifest = look(command, &Pin::Unpinned)?.contents.manifest;
             let mut text = "PATH\tMODE\tBYTES\tSHA-256\n".to_owned();
             for entry in &manifest.files {
                 text.push_str(&format!(
@@ -98,8 +98,8 @@ fn verify_all(command: &Command<'_>) -> Result<(), Failure> {
     let trust = downloader::trust(command.context, root)?;
     // With a custom trust root, the user signs their own images, so the built-in digests do not apply.
     let pins = root.is_empty().then(Pins::default);
-    let signed = signatures::check(command.context.host, file(command)?, &verified, &trust, pins.as_ref())?;
-    let Verified { manifest, digest } = verified;
+    let signed = signatures::check(command.context.host, &verified, &trust, pins.as_ref())?;
+    let Verified { manifest, digest } = verified.contents;
     render::print(&format!(
         "{signed}Kubernetes {} for {}, {} files. The bundle is intact.\nsha256:{digest}\n",
         manifest.kubernetes_version,
@@ -127,8 +127,8 @@ pub(super) fn pin(flags: &Flags) -> Result<Pin, Failure> {
 }
 
 /// Verifies the bundle on the command line, whatever its architecture.
-fn look(command: &Command<'_>, pin: &Pin) -> Result<Verified, Failure> {
-    verify(command.context.host, file(command)?, pin).map_err(|e| Failure::of(&e))
+fn look(command: &Command<'_>, pin: &Pin) -> Result<VerifiedFile, Failure> {
+    VerifiedFile::open(command.context.host, file(command)?, pin).map_err(|e| Failure::of(&e))
 }
 
 fn create(command: &Command<'_>) -> Result<(), Failure> {

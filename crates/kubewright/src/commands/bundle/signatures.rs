@@ -1,14 +1,13 @@
 //! Checks the signatures in a bundle, which prove the origin of its programs and images without network access.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
-use bundle::{Entry, IMAGES, ROOT, Verified};
+use bundle::{Entry, IMAGES, ROOT};
 use cluster::artifacts::layout::WINDOWS_PROGRAMS_DIR;
 use downloads::pinned::Pins;
 use downloads::{DownloadError, Evidence, Refusal, Signed, Trust, proven_image, proven_program};
 use host::Observe;
-use kubeadm::actions::bundled::read;
+use kubeadm::actions::bundled::VerifiedFile;
 
 use super::published::SIGNED;
 use crate::commands::Failure;
@@ -20,16 +19,15 @@ const PROGRAMS: [&str; 2] = ["/usr/bin", WINDOWS_PROGRAMS_DIR];
 /// release that the bundle names.
 pub(super) fn check(
     host: &dyn Observe,
-    path: &Path,
-    verified: &Verified,
+    verified: &VerifiedFile,
     trust: &Trust,
     pins: Option<&Pins>,
 ) -> Result<String, Failure> {
-    let version = verified.manifest.kubernetes_version.as_str();
+    let version = verified.contents.manifest.kubernetes_version.as_str();
     let folder = format!("{ROOT}{SIGNED}/");
-    let content = |entry: &Entry| read(host, path, verified, entry).map_err(|e| Failure::of(&e));
+    let content = |entry: &Entry| verified.read(host, entry).map_err(|e| Failure::of(&e));
     let (mut signatures, mut rest) = (BTreeMap::new(), Vec::new());
-    for entry in &verified.manifest.files {
+    for entry in &verified.contents.manifest.files {
         match entry.path.strip_prefix(&folder).and_then(|name| name.strip_suffix(".json")) {
             Some(name) => {
                 let evidence = Evidence::from_json(&content(entry)?).map_err(|e| Failure::of(&e))?;
