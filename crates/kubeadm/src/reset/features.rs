@@ -7,6 +7,7 @@ use host::{FileKind, Host, HostError, KeepTop};
 use super::warning;
 use crate::actions::etcd::{disk, halt};
 use crate::actions::host::kept_file::KeptFile;
+use crate::actions::kubelet::former_kubelet;
 use crate::actions::unit::timer::end as end_timer;
 use crate::notes::{AtReset, Note};
 use crate::plan::RecordError;
@@ -87,6 +88,7 @@ pub(super) fn forget(context: Context<'_>) -> Result<(), RecordError> {
     let Context { host, state_directory, .. } = context;
     halt::release(context)?;
     disk::release(host)?;
+    former_kubelet::remove_copies(host)?;
     let directories = Feature::ALL.iter().flat_map(|it| it.owns().directories);
     directories.map(|name| state_directory.join(name)).try_for_each(|path| remove_copy(context, &path))?;
     // The records come early in the table, and go last: a reset that is killed here reads them again.

@@ -26,6 +26,7 @@ use crate::actions::error::ChangeError;
 use crate::actions::etcd::disk;
 use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::actions::host::etcd_user;
+use crate::actions::kubelet::former_kubelet;
 use crate::actions::node::drain;
 use crate::actions::unit;
 use crate::change::{Change, Run, foresee};
@@ -343,6 +344,7 @@ impl<'a> Upgrade<'a> {
             && run.recorded()?.state != RunState::Unfinished
         {
             kept_copies::prune(context.host)?;
+            former_kubelet::remove_copies(context.host)?;
         }
         Ok(outcome?)
     }

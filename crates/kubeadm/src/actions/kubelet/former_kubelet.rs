@@ -3,9 +3,10 @@
 //! A kubelet of another release restarts all static Pods. So a drained node gets it together with the new manifests, and restarts its
 //! control plane once. No kubelet may be newer than its API server, so a rollback of the manifests takes the former kubelet along.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::api::version::KubernetesVersion;
 use host::{Host, HostError, Observe};
 use tokio::time::sleep;
 
@@ -15,6 +16,9 @@ use crate::actions::bundled::{Bundled, KUBELET};
 
 /// How often the service is asked whether the new kubelet has exited.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// The beginnings of the names of the two copies. The version of the upgrade follows.
+const FORMER: &str = "kubelet.before-";
+const STAGED: &str = "kubelet.for-";
 
 /// Where the kubelet is, and where the former one is kept during one upgrade.
 #[derive(Clone, Debug)]
@@ -30,8 +34,8 @@ impl FormerKubelet {
     /// The paths for the upgrade to `version`; `None` if it is unknown which program is the kubelet.
     pub(crate) fn locate(host: &dyn Observe, version: &str) -> Result<Option<Self>, HostError> {
         let with_copy = |program: PathBuf| Self {
-            copy: program.with_file_name(format!("kubelet.before-{version}")),
-            staging: program.with_file_name(format!("kubelet.for-{version}")),
+            copy: program.with_file_name(format!("{FORMER}{version}")),
+            staging: program.with_file_name(format!("{STAGED}{version}")),
             program,
         };
         Ok(Layout::observe(host)?.place(KUBELET).map(with_copy))
@@ -64,6 +68,20 @@ impl FormerKubelet {
     }
 }
 
+/// Removes the copies of all upgrades, also of one that was abandoned.
+pub(crate) fn remove_copies(host: &dyn Host) -> Result<(), HostError> {
+    let program = Layout::observe(host)?.place(KUBELET);
+    let Some(directory) = program.as_deref().and_then(Path::parent) else { return Ok(()) };
+    for name in host.list(directory)?.unwrap_or_default() {
+        let text = name.to_string_lossy();
+        let version = [FORMER, STAGED].into_iter().find_map(|prefix| text.strip_prefix(prefix));
+        if version.is_some_and(|version| version.parse::<KubernetesVersion>().is_ok()) {
+            host.remove_file(&directory.join(&name))?;
+        }
+    }
+    Ok(())
+}
+
 /// Returns when the kubelet has exited. A new one does so if it needs settings or a container runtime that later steps bring.
 pub(crate) async fn wait_for_exit(host: &dyn Observe) {
     loop {
@@ -76,13 +94,27 @@ pub(crate) async fn wait_for_exit(host: &dyn Observe) {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
     use std::sync::Arc;
 
     use super::*;
     use crate::actions::bundled::{BundleRelease, Package, Pin};
     use crate::testbed::Testbed;
     use crate::testbed::fake_host::FakeHost;
+
+    #[test]
+    fn only_the_copies_of_upgrades_are_removed() {
+        let mut machine = FakeHost::ready();
+        let paths = ["", ".before-patch", ".before-v1.37.1", ".for-v1.38.0"]
+            .map(|end| format!("/usr/bin/kubelet{end}"));
+        for path in &paths {
+            machine.file(path, "");
+        }
+        let (left, _) = Testbed::new(machine).run(async |context| {
+            remove_copies(context.host).unwrap();
+            paths.each_ref().map(|path| context.host.exists(Path::new(path)))
+        });
+        assert_eq!(left, [true, true, false, false]);
+    }
 
     #[test]
     fn the_first_kubelet_comes_back_after_any_number_of_attempts() {
