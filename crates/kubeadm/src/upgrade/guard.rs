@@ -5,8 +5,6 @@
 
 use std::path::{Path, PathBuf};
 
-use host::action::Action;
-use host::files::FileSpec;
 use host::service::{ServiceAction, ServiceManager};
 use host::{HostError, Observe};
 
@@ -17,7 +15,6 @@ use crate::observed::service;
 use crate::situation::{Operation, Permit};
 use crate::{Context, Difference, Environment};
 
-const FILE: &str = "/etc/systemd/system/kubewright-upgrade.service";
 const UNIT: &str = "kubewright-upgrade.service";
 
 /// Removes the service on drop. An upgrade that returns, with success or not, has reported its result and needs no guard.
@@ -65,11 +62,8 @@ pub(super) fn post<'a>(
     let program = unit::install_program(host)?;
     // Paths on the command line may be relative to the working directory.
     let directory = host.read_link(Path::new("/proc/self/cwd"))?;
-    let unit = service(&program, &directory, &environment).text();
-    host.write_file(&FileSpec::new(Path::new(FILE), 0o644, unit.as_bytes()))?;
     let guard = Guard { context };
-    host.act(Action::Enable(UNIT))?;
-    host.service(ServiceAction::Start, UNIT)?;
+    unit::start_service(host, UNIT, service(&program, &directory, &environment))?;
     Ok(Some(guard))
 }
 
@@ -84,8 +78,6 @@ fn service(program: &Path, directory: &Path, environment: &Path) -> Unit {
         .runs(program, &["upgrade", "settle"])
         .set("Restart", "on-failure")
         .set("RestartSec", 10)
-        .section("Install")
-        .set("WantedBy", "multi-user.target")
 }
 
 fn environment_file(context: Context<'_>) -> PathBuf {
@@ -103,11 +95,7 @@ pub(crate) fn remove(context: Context<'_>) -> Result<(), HostError> {
     let host = context.host;
     host.remove_file(&environment_file(context))?;
     given::forget(context)?;
-    if host.info(Path::new(FILE))?.is_some() {
-        host.act(Action::Disable(UNIT))?;
-        host.remove_file(Path::new(FILE))?;
-        host.act(Action::ReloadUnits)?;
-    }
+    unit::remove_service(host, UNIT)?;
     unit::forget_program(host)
 }
 

@@ -7,6 +7,7 @@ mod renew;
 mod resuming;
 pub(crate) mod saved;
 pub mod timer;
+mod unit_file;
 mod variables;
 
 use std::ffi::{OsStr, OsString};
@@ -23,6 +24,8 @@ pub(crate) use program::forget as forget_program;
 pub use program::{SHARED_DIRECTORY, exposed, install as install_program};
 pub use renew::renew;
 pub use resuming::ResumingService;
+pub use unit_file::write_units;
+pub(crate) use unit_file::{remove_service, start_service};
 pub(crate) use variables::Variables;
 
 use crate::situation::{IdleState, IdleUnit};

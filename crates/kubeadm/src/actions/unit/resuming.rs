@@ -1,13 +1,10 @@
 //! A service that carries an operation to its end, whatever happens to the command that has begun it, and over a reboot.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use host::HostError;
-use host::action::Action;
-use host::files::FileSpec;
-use host::service::ServiceAction;
 
-use super::{DIRECTORY, Unit, Variables, install_program};
+use super::{Unit, Variables, install_program, remove_service, start_service};
 use crate::Context;
 
 /// A service that exists only while an operation is unfinished.
@@ -36,25 +33,13 @@ impl ResumingService {
         if !context.environment.proxies.is_empty() {
             unit = unit.path("EnvironmentFile", &variables);
         }
-        let text = unit.section("Install").set("WantedBy", "multi-user.target").text();
-        host.write_file(&FileSpec::new(&self.file(), 0o644, text.as_bytes()))?;
-        host.act(Action::Enable(self.unit))?;
-        host.service(ServiceAction::Start, self.unit)
+        start_service(host, self.unit, unit)
     }
 
     /// Removes the unit. The service can call this itself: its process runs until it exits.
     pub fn remove(&self, context: Context<'_>) -> Result<(), HostError> {
-        let host = context.host;
-        if host.info(&self.file())?.is_some() {
-            host.act(Action::Disable(self.unit))?;
-            host.remove_file(&self.file())?;
-            host.act(Action::ReloadUnits)?;
-        }
-        host.remove_file(&self.variables_file(context)).map(drop)
-    }
-
-    fn file(&self) -> PathBuf {
-        Path::new(DIRECTORY).join(self.unit)
+        remove_service(context.host, self.unit)?;
+        context.host.remove_file(&self.variables_file(context)).map(drop)
     }
 
     fn variables_file(&self, context: Context<'_>) -> PathBuf {

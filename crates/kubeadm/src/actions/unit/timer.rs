@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use cluster::artifacts::layout::STATE_DIR;
 use host::action::Action;
-use host::files::FileSpec;
-use host::service::{ServiceAction, ServiceManager, is_loaded};
+use host::service::{ServiceAction, ServiceManager};
 use host::{Host, HostError, Observe};
 
+use super::unit_file::{enable, write_units};
 use super::{DIRECTORY, Unit, Variables, program, proof, renew, words_of};
 use crate::Context;
 use crate::observed::private_place;
-use crate::situation::{IdleUnit, boot_link};
+use crate::situation::IdleUnit;
 
 const HOME: &str = "HOME";
 /// The target that starts timers at boot.
@@ -61,19 +61,9 @@ impl Timer {
     pub fn install(&self, host: &dyn Host) -> Result<(), HostError> {
         require_systemd(host)?;
         let program = program::install(host)?;
-        let [service, timer] = files(self.name);
-        let environment = environment_file(self.name);
-        let is_replaced = host.info(&service)?.is_some();
-        for (path, unit) in [(&service, self.service(&program, &environment)), (&timer, self.timer())] {
-            host.write_file(&FileSpec::new(path, 0o644, unit.text().as_bytes()))?;
-        }
-        // `systemctl enable` makes the same link, but also reloads all units. That takes half a second on a node with Pods.
-        let link = boot_link(TIMERS_TARGET, &unit(self.name));
-        host.create_directories(link.parent().unwrap_or(&link), 0o755)?;
-        host.replace_link(&link, &timer)?;
-        if is_replaced || !is_loaded(host, &format!("{}.service", self.name)) {
-            host.act(Action::ReloadUnits)?;
-        }
+        let service = self.service(&program, &environment_file(self.name));
+        write_units(host, &[(&format!("{}.service", self.name), service), (&unit(self.name), self.timer())])?;
+        enable(host, TIMERS_TARGET, &unit(self.name))?;
         // Restart it, because a running timer would keep counting from its earlier start.
         host.service(ServiceAction::Restart, &unit(self.name))?;
         renew(host)

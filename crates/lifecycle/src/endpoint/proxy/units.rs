@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use host::action::Action;
-use host::files::FileSpec;
 use host::service::{ServiceAction, ServiceManager};
 use host::{Host, HostError, Observe};
 use kubeadm::Context;
 use kubeadm::actions::unit::timer::{Timer, end as end_timer};
-use kubeadm::actions::unit::{DIRECTORY as UNITS, Unit, install_program};
+use kubeadm::actions::unit::{DIRECTORY as UNITS, Unit, install_program, write_units};
 
 use super::EndpointError;
 use super::settings::{DIRECTORY, Listener, SETTINGS, Settings};
@@ -64,10 +63,7 @@ pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostEr
 /// Writes the units for the next start. Returns the program that they run.
 pub(super) fn write(host: &dyn Host, listener: Listener) -> Result<PathBuf, HostError> {
     let program = install_program(host)?;
-    for (name, unit) in [(SOCKET, socket(listener)), (SERVICE, service(&program))] {
-        host.write_file(&FileSpec::new(&unit_file(name), 0o644, unit.text().as_bytes()))?;
-    }
-    host.act(Action::ReloadUnits)?;
+    write_units(host, &[(SOCKET, socket(listener)), (SERVICE, service(&program))])?;
     Ok(program)
 }
 
