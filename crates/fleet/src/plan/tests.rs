@@ -174,7 +174,7 @@ fn only_what_differs_is_done() {
 
 #[test]
 fn a_disabled_timer_is_enabled_again_unless_the_file_removes_it() {
-    use kubeadm::situation::{IdleState, IdleUnit};
+    use kubeadm::situation::{Condition, IdleState, IdleUnit, Remark};
     let actions = |setting: &str| -> Vec<Action> {
         let file = ClusterFile::parse(Path::new("c"), &format!("{FILE}{setting}")).unwrap();
         let cp1 = HostFacts { renews_certificates: Some(true), ..member("cp1", true) };
@@ -492,6 +492,24 @@ fn nodes_of_an_older_version_are_upgraded_the_control_plane_first() {
     );
     let newer = HostFacts { kubelet: Some("v1.38.0".into()), ..member("w1", false) };
     check(vec![newer, member("cp1", true)], Err(&["a newer version"]));
+}
+
+#[test]
+fn an_upgrade_that_has_failed_before_it_stored_its_version_is_repeated() {
+    let file = ClusterFile::parse(Path::new("c"), FILE).unwrap();
+    let upgrades = |stored: &str| {
+        let remark = Remark { message: String::new(), help: Condition::UpgradeRest.advice() };
+        let mut seen = FleetState {
+            hosts: [("cp1".into(), (member("cp1", true), 0))].into(),
+            situations: [("cp1".into(), Summary { unfinished: vec![remark], ..Summary::default() })].into(),
+            ..FleetState::default()
+        };
+        seen.cluster.version = Some(stored.into());
+        let steps = plan(&file, &seen).unwrap().steps.into_iter().map(|step| step.action);
+        Vec::from_iter(steps.filter(|action| action.name().starts_with("upgrade")))
+    };
+    assert_eq!(upgrades("v1.36.8"), [Action::UpgradeCluster, Action::UpgradeNode]);
+    assert_eq!(upgrades("v1.37.0"), [Action::UpgradeNode]);
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub(super) struct View<'a> {
     member_facts: Option<&'a HostFacts>,
     /// The host that creates the cluster, if there is none.
     pub(super) founder: Option<&'a HostSpec>,
-    /// The host that upgrades the cluster-wide configuration, unless an API server has the new version already.
+    /// The host that upgrades the cluster-wide configuration, unless an API server has the new version already. That of an upgrade which has failed before it stored the version remains it.
     upgrader: Option<&'a HostSpec>,
 }
 
@@ -44,6 +44,13 @@ impl<'a> View<'a> {
         let begun = file.present(Role::ControlPlane).find(|host| unfinished(host) == Some("init"));
         let is_upgraded =
             |(found, _): &(HostFacts, i64)| found.api_server.as_ref() == Some(&file.kubernetes_version);
+        let has_former_version =
+            seen.cluster.version.as_ref().is_some_and(|it| *it != file.kubernetes_version);
+        let has_failed = |host: &&HostSpec| {
+            seen.hosts.get(&host.name).is_some_and(is_upgraded)
+                && seen.situations.get(&host.name).is_some_and(|it| it.find(Condition::UpgradeRest).is_some())
+        };
+        let failed = file.present(Role::ControlPlane).find(has_failed).filter(|_| has_former_version);
         let mut members =
             file.present(Role::ControlPlane).filter(|host| facts(host).is_some_and(|it| it.node.is_some()));
         Self {
@@ -55,7 +62,7 @@ impl<'a> View<'a> {
             founder: begun
                 .or_else(|| file.present(Role::ControlPlane).find(may_found))
                 .filter(|_| member.is_none()),
-            upgrader: members.next().filter(|_| !seen.hosts.values().any(is_upgraded)),
+            upgrader: failed.or(members.next().filter(|_| !seen.hosts.values().any(is_upgraded))),
         }
     }
 
@@ -284,7 +291,9 @@ impl<'a> View<'a> {
         // The kubelet may come before the node's settings and the add-ons.
         let is_unfinished = self.unfinished(host, Condition::UpgradeRest).is_some();
         let download = if is_from_packages { Action::DownloadUpgrade } else { Action::LoadImages };
+        let is_upgrader = self.upgrader.is_some_and(|it| it.name == host.name);
         match versions(found, version) {
+            Versions::Right if is_upgrader => Ok(vec![Action::UpgradeCluster, Action::UpgradeNode]),
             // The programs are new, but an earlier run stopped before the new kubelet worked.
             Versions::Right if is_unfinished || self.node(host).is_some_and(is_behind) => {
                 Ok(vec![Action::UpgradeNode])
@@ -303,9 +312,7 @@ impl<'a> View<'a> {
                 "it has {}, and an upgrade cannot skip a minor version on the way to {version}; add the bundles between to upgradeThrough",
                 found.api_server.as_deref().unwrap_or_default()
             )),
-            Versions::Older if self.upgrader.is_some_and(|it| it.name == host.name) => {
-                Ok(vec![download, Action::UpgradeCluster, Action::UpgradeNode])
-            }
+            Versions::Older if is_upgrader => Ok(vec![download, Action::UpgradeCluster, Action::UpgradeNode]),
             // A worker that was off has the new kube-proxy already, and perhaps no registry for its image.
             Versions::Older => Ok(vec![download, Action::UpgradeNode]),
         }

@@ -21,6 +21,8 @@ const NETWORK_BEFORE: &str = "networkBeforeChange";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClusterFields {
+    /// The Kubernetes version in the cluster's configuration; `None` if that cannot be read.
+    pub version: Option<String>,
     /// The control-plane endpoint. Empty if there is none; `None` if the configuration cannot be read.
     pub endpoint: Option<String>,
     /// `None` if nodes get no parts of a Pod range, or if the configuration cannot be read.
@@ -70,6 +72,7 @@ pub async fn cluster_fields(context: Context<'_>, network: &str) -> Result<Clust
     let document = stored.and_then(|stored| yaml::parse(&stored.cluster).ok()).map(|it| it.root.to_json());
     let pod_range =
         document.as_ref().and_then(|it| PodRange::tightest(it["networking"]["podSubnet"].as_str()?, it));
+    let version = document.as_ref().and_then(|it| Some(it["kubernetesVersion"].as_str()?.to_owned()));
     let endpoint = document.map(|it| it["controlPlaneEndpoint"].as_str().unwrap_or_default().to_owned());
     let failed = |source| NodeError::Api { context: "cannot look at the Pod network".into(), source };
     let serves_windows = network::serves_windows(&client).await.map_err(failed)?;
@@ -83,6 +86,7 @@ pub async fn cluster_fields(context: Context<'_>, network: &str) -> Result<Clust
     let (plugin, plugin_version, plugin_generation, plugin_manager) =
         plugin.map(|it| (Some(it.title), it.version, it.generation, it.manager)).unwrap_or_default();
     Ok(ClusterFields {
+        version,
         endpoint,
         pod_range,
         plugin,
