@@ -37,7 +37,7 @@ use crate::context::event::upgrade::Scope;
 use crate::context::event::{Warning, WarningPrefix};
 use crate::control_plane::addon_patches::{NodePatches, SharedPatches};
 use crate::control_plane::artifacts::{self, Artifacts};
-use crate::control_plane::edits::Inherited;
+use crate::control_plane::edits::{self, Inherited};
 use crate::control_plane::kept_patches;
 use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, PHASES, Planner, Upload};
 use crate::observed::{self_hosted, this_node};
@@ -201,8 +201,9 @@ impl<'a> Upgrade<'a> {
             hardened: None,
         };
         let planner = Planner::new(config, &planning);
+        let (notes, present) = (inherited.notes, edits::present(context, |_| true)?);
         let control_plane =
-            ControlPlane { artifacts: &rendered, planner: &planner, removals, notes: inherited.notes };
+            ControlPlane { artifacts: &rendered, planner: &planner, removals, notes, present };
         let steps = plan(&inputs(Some(control_plane)));
         Ok((run, steps))
     }

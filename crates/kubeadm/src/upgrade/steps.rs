@@ -29,6 +29,7 @@ use crate::control_plane::artifacts::kubelet::KubeletArtifacts;
 use crate::control_plane::plan::Planner;
 use crate::control_plane::plan::in_cluster::apply;
 use crate::observed::lifelines::Loss;
+use crate::observed::manifest::Manifest;
 use crate::observed::manifest_notes::ManifestNotes;
 use crate::plan::{Plan, Step};
 use crate::preflight::IgnoredChecks;
@@ -92,6 +93,8 @@ pub(super) struct ControlPlane<'a> {
     pub removals: Removals,
     /// What the node remembers of the new manifests.
     pub notes: ManifestNotes,
+    /// The manifests that are in place.
+    pub present: Vec<Manifest>,
 }
 
 /// Plans the upgrade of a node.
@@ -227,14 +230,20 @@ impl Inputs<'_> {
         etcd.chain(control_plane.iter().cloned()).collect()
     }
 
-    /// Starts each new component once, only to print its version, while the old ones still run. This tests its arguments.
+    /// Starts each changed component once, only to print its version, while the old ones still run. This tests its arguments.
     fn trial(&self, control_plane: &ControlPlane<'_>) -> Option<Step<Change>> {
         const PHASE: &str = "preflight";
         let registration = &self.config.node_registration;
+        let mut manifests = self.manifests(control_plane);
+        let is_same = |old: &Manifest, (component, new): &(&str, String)| {
+            old.component().name() == *component
+                && Manifest::parse(new, old.component()).is_some_and(|it| it.pod() == old.pod())
+        };
+        manifests.retain(|new| !control_plane.present.iter().any(|old| is_same(old, new)));
         let trial = Trial {
             cri_socket: registration.cri_socket.clone(),
             cgroup_driver: None,
-            manifests: self.manifests(control_plane),
+            manifests,
             remedy: "correct the patches, or the ClusterConfiguration: in the cluster file, or without one in the ConfigMap kubeadm-config; \
                      if only the old manifest has the argument, drop it with --manifest-edits=drop",
             ignored: IgnoredChecks::new(&registration.ignore_preflight_errors),
