@@ -11,6 +11,7 @@ mod drain;
 mod drained;
 mod endpoint;
 mod features;
+mod first_upgrade;
 pub mod function_check;
 mod gate;
 mod joins;
@@ -144,7 +145,8 @@ impl Fleet<'_> {
         {
             places.entry(Action::JoinControlPlane).or_default().extend(workers);
         }
-        for (place, steps) in places {
+        for (place, mut steps) in places {
+            steps.retain(|step| place != Action::UpgradeNode || !run.is_done(step));
             run.run_steps(place, &steps);
         }
         run.require_awaited();
@@ -164,6 +166,7 @@ impl<'a> Run<'a> {
         }
         match action {
             Action::SwitchEndpoint => self.switch_endpoint(steps),
+            Action::UpgradeCluster => steps.iter().for_each(|step| self.upgrade_cluster(step)),
             Action::JoinControlPlane => self.join_side_by_side(steps),
             Action::Join => self.join_workers(steps),
             _ => self.at_pace(action, steps),
@@ -256,6 +259,10 @@ impl<'a> Run<'a> {
     fn tries_stored_settings(&self, step: &Step) -> bool {
         let is_last = |action| self.outcome().done.last().is_some_and(|done| done.action == action);
         step.action == Action::ConfigureNode && is_last(Action::ConfigureCluster)
+    }
+
+    fn is_done(&self, step: &Step) -> bool {
+        self.outcome().done.contains(step)
     }
 
     fn is_cut_short(&self) -> bool {

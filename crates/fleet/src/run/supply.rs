@@ -109,16 +109,17 @@ impl Fleet<'_> {
         versions.try_for_each(|version| site.operate(&["upgrade", "download", version, &ignored], &[]))
     }
 
-    /// Installs the programs of the bundle on the node, or without one its packages, and runs these upgrade phases. Drains the
-    /// node if Pods are still there.
+    /// Installs the programs of the bundle on the node, or without one its packages, and runs these phases of the subcommand of
+    /// `upgrade`. Drains the node if Pods are still there.
     pub(crate) fn upgrade_node(
         &self,
         site: Site<'_>,
+        command: &[&str],
         bundle: Option<&Supply>,
         phases: &[Phase],
     ) -> Result<(), FleetError> {
         let upgrade = |source: &[&str]| {
-            let words = ["node", "--drain"].into_iter().chain(source.iter().copied());
+            let words = command.iter().chain(&["--drain"]).chain(source).copied();
             let words = words.chain(self.file.drain.allowed()).chain(self.file.options.manifest_edits.flag());
             self.upgrade(site, &words.collect::<Vec<_>>(), phases)
         };

@@ -93,6 +93,7 @@ const APPLY: Command = Command::run(
         APPLY_AND_PLAN,
         UNSTABLE_VERSIONS,
         &[CERTIFICATE_RENEWAL, DRY_RUN, FORCE, MANIFEST_EDITS, PATCHES, SKIP_PHASES, YES],
+        CARE,
     ],
 )
 .takes(Positionals::Any)
@@ -118,6 +119,7 @@ const NODE: Command = Command::run(
             SKIP_PHASES,
         ],
         CARE,
+        &[PACKAGES],
     ],
 )
 .persistent(EVENT_OUTPUT)
@@ -141,12 +143,6 @@ const CARE: &[Flag] = &[
     .offered(OURS),
     BUNDLE_DIGEST.offered(OURS),
     Flag::switch(
-        "packages",
-        "Also upgrade the packages kubelet, kubectl and kubeadm with apt or dnf: switch the repository, install the version of \
-         the cluster, and hold it.",
-    )
-    .offered(OURS),
-    Flag::switch(
         "delete-emptydir-data",
         "With --drain: also evict Pods with emptyDir volumes; the data in these volumes is deleted.",
     )
@@ -163,6 +159,13 @@ const CARE: &[Flag] = &[
     )
     .offered(OURS),
 ];
+
+const PACKAGES: Flag = Flag::switch(
+        "packages",
+        "Also upgrade the packages kubelet, kubectl and kubeadm with apt or dnf: switch the repository, install the version of \
+         the cluster, and hold it.",
+    )
+    .offered(OURS);
 
 const APPLY_AND_PLAN: &[Flag] = &[
     CONFIG,

@@ -71,7 +71,7 @@ fn upgrade(command: &Command<'_>, scope: Scope, typed: &[&str]) -> Result<(), Fa
             Some("drop") => Edits::Drop,
             _ => Edits::Stop,
         },
-        care: care(scope, flags)?,
+        care: care(flags)?,
         words: command.invocation.words.clone(),
         answers: &mut answers,
     };
@@ -202,13 +202,13 @@ fn tell_settled(command: &Command<'_>, settled: &Settled) {
     command.report(&text, json!({ "result": result }));
 }
 
-/// The additional steps of `upgrade node`: draining the node, and installing a bundle or packages.
-fn care(scope: Scope, flags: &Flags) -> Result<Care, Failure> {
-    if scope == Scope::Cluster || !flags.defines(names::DRAIN) {
+/// The additional steps of an upgrade: draining the node, and installing a bundle or packages.
+fn care(flags: &Flags) -> Result<Care, Failure> {
+    if !flags.defines(names::DRAIN) {
         return Ok(Care::default());
     }
     let path = Some(flags.string(names::BUNDLE)).filter(|path| !path.is_empty());
-    let packages = flags.bool(names::PACKAGES);
+    let packages = flags.defines(names::PACKAGES) && flags.bool(names::PACKAGES);
     if packages && path.is_some() {
         return Err(usage("--bundle and --packages exclude each other", "remove one of them"));
     }

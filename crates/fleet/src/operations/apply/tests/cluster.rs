@@ -315,6 +315,12 @@ impl Cluster {
                 self.register_with_cloud(host, &documents()[0]);
             }
             ["init", "phase", "upload-config", ..] => self.settings = settings_in(&documents()),
+            ["upgrade", "apply", .., "--dry-run"] => {}
+            ["upgrade", "apply", version, "--yes", "--drain", ..] => {
+                self.version = (*version).into();
+                self.install_version(host);
+                self.node(host).is_cordoned_by_us = false;
+            }
             ["upgrade", "apply", version, ..] => {
                 self.version = (*version).into();
                 self.facts(host).api_server = Some((*version).into());
