@@ -27,6 +27,7 @@ pub mod parallel;
 #[cfg_attr(windows, path = "win32/portable.rs")]
 pub mod portable;
 pub mod probe;
+pub mod recent_units;
 pub mod secret;
 pub mod service;
 pub mod text;

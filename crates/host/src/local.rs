@@ -30,6 +30,7 @@ use crate::facts::{Facts, Mount, NetworkFacts};
 use crate::files::{self, FileSpec, Growing, PartialFile, permissions};
 use crate::mutation::Mutation;
 use crate::probe::{Probe, ProbeError};
+use crate::recent_units::RECENT_UNITS;
 use crate::service::{Query, ServiceAction, ServiceManager, is_loaded};
 use crate::{
     FileInfo, FileKind, Host, HostError, KeepTop, ListenError, Lock, Observe, PinnedFile, UnmountFlags,
@@ -82,8 +83,25 @@ impl LocalHost {
     /// Runs a command that changes a service.
     fn change(&self, invocation: &Invocation) -> Result<(), HostError> {
         let _mutation = Mutation::begin("run", invocation.line());
-        self.run(invocation, Input::EMPTY, SERVICE_ACTION_TIMEOUT)?.require_success(invocation)?;
-        Ok(())
+        let output = self.run(invocation, Input::EMPTY, SERVICE_ACTION_TIMEOUT);
+        RECENT_UNITS.forget();
+        output?.require_success(invocation).map(drop)
+    }
+
+    /// Runs the command of a query.
+    fn ask(&self, invocation: &Invocation, query: Query<'_>) -> Result<Output, HostError> {
+        let always_prints = invocation.program == "systemctl"
+            && matches!(query, Query::ServiceActive(_) | Query::ServiceUnit(_) | Query::ServiceRestart(_));
+        let begin = Instant::now();
+        loop {
+            let answer = self.run(invocation, Input::EMPTY, QUERY_TIMEOUT)?;
+            // systemd drops its connections when it executes itself again, as after an update of the C library.
+            let is_lost = always_prints && !answer.success && answer.stdout.is_empty() && may_ask_systemd();
+            if !is_lost || begin.elapsed() > SYSTEMD_RETURN_TIMEOUT {
+                return Ok(answer);
+            }
+            self.sleep(SYSTEMD_RETURN_INTERVAL);
+        }
     }
 }
 
@@ -216,17 +234,12 @@ impl Observe for LocalHost {
 
     fn query(&self, query: Query<'_>) -> Result<Output, HostError> {
         let invocation = query.invocation(self)?;
-        let always_prints = invocation.program == "systemctl"
-            && matches!(query, Query::ServiceActive(_) | Query::ServiceUnit(_) | Query::ServiceRestart(_));
-        let begin = Instant::now();
-        loop {
-            let answer = self.run(&invocation, Input::EMPTY, QUERY_TIMEOUT)?;
-            // systemd drops its connections when it executes itself again, as after an update of the C library.
-            let is_lost = always_prints && !answer.success && answer.stdout.is_empty() && may_ask_systemd();
-            if !is_lost || begin.elapsed() > SYSTEMD_RETURN_TIMEOUT {
-                return Ok(answer);
+        let ask = || self.ask(&invocation, query);
+        match query {
+            Query::ServiceUnit(_) | Query::ServiceEnabled(_) => {
+                RECENT_UNITS.answer(format!("{} {}", self.search_path, invocation.line()), ask)
             }
-            self.sleep(SYSTEMD_RETURN_INTERVAL);
+            _ => ask(),
         }
     }
 
@@ -408,7 +421,9 @@ impl Host for LocalHost {
     fn act_and_read(&self, action: Action<'_>) -> Result<String, HostError> {
         let invocation = action.invocation();
         let _mutation = Mutation::begin("run", invocation.line());
-        Ok(self.run(&invocation, action.input(), action.limit())?.require_success(&invocation)?.stdout)
+        let output = self.run(&invocation, action.input(), action.limit());
+        RECENT_UNITS.forget();
+        Ok(output?.require_success(&invocation)?.stdout)
     }
 
     fn append_synced(&self, path: &Path, bytes: &[u8]) -> Result<(), HostError> {

@@ -174,7 +174,7 @@ fn only_what_differs_is_done() {
 
 #[test]
 fn a_disabled_timer_is_enabled_again_unless_the_file_removes_it() {
-    use kubeadm::situation::{Condition, IdleState, IdleUnit, Remark};
+    use kubeadm::situation::{IdleState, IdleUnit};
     let actions = |setting: &str| -> Vec<Action> {
         let file = ClusterFile::parse(Path::new("c"), &format!("{FILE}{setting}")).unwrap();
         let cp1 = HostFacts { renews_certificates: Some(true), ..member("cp1", true) };
@@ -496,6 +496,7 @@ fn nodes_of_an_older_version_are_upgraded_the_control_plane_first() {
 
 #[test]
 fn an_upgrade_that_has_failed_before_it_stored_its_version_is_repeated() {
+    use kubeadm::situation::{Condition, Remark};
     let file = ClusterFile::parse(Path::new("c"), FILE).unwrap();
     let upgrades = |stored: &str| {
         let remark = Remark { message: String::new(), help: Condition::UpgradeRest.advice() };

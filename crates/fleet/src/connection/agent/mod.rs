@@ -82,6 +82,8 @@ pub async fn serve(context: Context<'_>, requests: impl Read + Send + 'static, s
 /// Answers the requests of one line in their order. If all are concurrent, it works on them at once. Otherwise a refusal also stands
 /// for the requests after it, because each of them might wait for the same timeout.
 async fn answer_line(agent: &mut Agent<'_>, line: &str, say: impl Fn(&Answer)) {
+    // A command of the run may have ended a moment ago.
+    host::recent_units::RECENT_UNITS.forget();
     let parse = |request| serde_json::from_str(request).map_err(|e| not_known(&e.to_string()));
     let parsed: Vec<Result<Value, Refusal>> = line.split(REQUEST_SEPARATOR).map(parse).collect();
     let requests = Vec::from_iter(parsed.iter().map(|request| {
