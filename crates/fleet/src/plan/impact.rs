@@ -20,6 +20,7 @@ use super::Restart::{
 use super::action::CONTROL_PLANE;
 use super::{Action, Plan, Restart, Step, is_of_dns};
 use crate::connection::hosts::Dated;
+use crate::observed::drift::Difference;
 
 /// What a step disturbs. If only the host can know whether a part has to restart, the part is included.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -147,6 +148,19 @@ impl Plan {
             || step.action == Action::Encrypt && self.topology.nodes.values().any(|it| it.is_endpoint);
         let node = NodeParts { is_endpoint: node.is_endpoint || has_endpoint(), ..node };
         Impact { api_outage: self.topology.api_outage(node, &restarts), restarts }
+    }
+
+    /// Whether a step that applies settings has any for the kubelet. It has none if all changes are of single static Pods.
+    pub(crate) fn configures_kubelet(&self, step: &Step) -> bool {
+        let is_of_one_pod = |change: &Difference| {
+            change
+                .name
+                .strip_prefix("ClusterConfiguration.")
+                .is_some_and(|field| components_of(field).len() == 1)
+        };
+        let stored = self.steps.iter().filter(|it| it.action == Action::ConfigureCluster);
+        self.topology.nodes.get(&step.host).is_none_or(|node| node.has_old_settings)
+            || !stored.flat_map(|it| &it.changes).all(is_of_one_pod)
     }
 
     /// Whether the changes of a step concern a part that its action may restart.

@@ -38,7 +38,9 @@ impl Run<'_> {
             (Action::ConfigureCluster, _) => {
                 fleet.with_rollouts(step, site, || fleet.configure_cluster(site, self.order.plan))
             }
-            (Action::ConfigureNode, Some(member)) => fleet.configure_node(site, member),
+            (Action::ConfigureNode, Some(member)) => {
+                fleet.configure_node(site, member, self.order.plan.configures_kubelet(step))
+            }
             (Action::Patch, _) => fleet.with_rollouts(step, site, || fleet.patch(site)),
             (Action::SetArguments, _) => fleet.set_arguments(site),
             (Action::ApplyNetwork, _) => fleet.apply_network(site, fleet.file.network.as_ref()),

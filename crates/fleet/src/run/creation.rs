@@ -283,7 +283,12 @@ impl Fleet<'_> {
 
     /// Applies the cluster-wide settings on a node. Manual edits of its manifests are kept, and unchanged components
     /// are not touched.
-    pub(crate) fn configure_node(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
+    pub(crate) fn configure_node(
+        &self,
+        site: Site<'_>,
+        member: &Connection,
+        with_kubelet: bool,
+    ) -> Result<(), FleetError> {
         let node = || site.host.name.clone();
         if site.host.role == Role::ControlPlane {
             site.connection.query(&AddCertificateNames)?;
@@ -301,7 +306,9 @@ impl Fleet<'_> {
         if !self.file.files.is_empty() {
             site.connection.query(&LinkApiServerFiles)?;
         }
-        self.repeat(site, Phase::Kubelet)?;
+        if with_kubelet {
+            self.repeat(site, Phase::Kubelet)?;
+        }
         member.query(&RecordSettingsApplied { node: node() })
     }
 

@@ -51,6 +51,20 @@ fn a_setting_restarts_the_components_that_read_it() {
 }
 
 #[test]
+fn the_kubelet_gets_no_settings_if_all_are_of_single_static_pods() {
+    const FLAG: &str = "ClusterConfiguration.apiServer.extraArgs.v";
+    let configures = |settings: &[&str]| {
+        let plan = Plan { steps: vec![step("cp1", Action::ConfigureCluster, settings)], ..stacked(3) };
+        plan.configures_kubelet(&Step::new("cp2", Action::ConfigureNode))
+    };
+    assert!(!configures(&[FLAG]));
+    assert!(
+        configures(&[FLAG, "KubeletConfiguration.maxPods"])
+            && configures(&["ClusterConfiguration.featureGates.A"])
+    );
+}
+
+#[test]
 fn the_first_new_manifest_also_restarts_a_member_that_has_others() {
     let flag = "ClusterConfiguration.scheduler.extraArgs.v";
     let new = |members| cluster(members, "balancer", Some(MemberArguments::Initial));

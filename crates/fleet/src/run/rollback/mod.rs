@@ -118,7 +118,7 @@ impl Fleet<'_> {
                 if site.host.role == Role::ControlPlane {
                     self.repeat(former_site, Phase::Kubelet)?;
                 }
-                self.configure_node(former_site, member)?;
+                self.configure_node(former_site, member, true)?;
                 self.patch(former_site)?;
                 self.restore_edits(former, site)
             }
