@@ -57,9 +57,9 @@ const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs a command of the group.
 pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
-    use Cluster::{Apply, Backup, Down, Patch, Reset, Restore, RotateCa, RotateKey, Scale, Up};
-    let is_long =
-        matches!(task, Apply | Backup | Down | Patch | Reset | Restore | RotateCa | RotateKey | Scale | Up);
+    use Cluster::{Agent, Example, Exec, Init, Relay, Schema};
+    // These end at once, or hold a dialogue with a person or a program.
+    let is_long = !matches!(task, Agent | Example | Exec | Init | Relay | Schema);
     if is_long && command.output == Output::Text {
         render::without_silences(|| dispatch(command, task))
     } else {
