@@ -71,14 +71,14 @@ const ROWS: &[Row] = &[
     row("images", "exit", "`config images list` (ms)", Unit::Milliseconds, Some(OfKubeadm(0.15))),
     row("token", "exit", "`token generate` (ms)", Unit::Milliseconds, Some(OfKubeadm(0.15))),
     row("expiration", "exit", "`certs check-expiration` (ms)", Unit::Milliseconds, Some(OfKubeadm(0.15))),
-    row("init", "memory", "peak memory, `init` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
-    row("join", "memory", "peak memory, `join` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
-    row("start-up", "memory", "peak memory, `version` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
-    row("migrate", "memory", "peak memory, `config migrate` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
-    row("images", "memory", "peak memory, `config images list` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
-    row("token", "memory", "peak memory, `token generate` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
-    row("expiration", "memory", "peak memory, `certs check-expiration` (MiB)", Unit::MebibytesOfKibibytes, Some(OfKubeadm(0.25))),
-    row("size", "bytes", "stripped program (MB)", Unit::Megabytes, Some(OfKubeadm(0.25))),
+    row("init", "memory", "peak memory, `init` (MiB)", Unit::MebibytesOfKibibytes, None),
+    row("join", "memory", "peak memory, `join` (MiB)", Unit::MebibytesOfKibibytes, None),
+    row("start-up", "memory", "peak memory, `version` (MiB)", Unit::MebibytesOfKibibytes, None),
+    row("migrate", "memory", "peak memory, `config migrate` (MiB)", Unit::MebibytesOfKibibytes, None),
+    row("images", "memory", "peak memory, `config images list` (MiB)", Unit::MebibytesOfKibibytes, None),
+    row("token", "memory", "peak memory, `token generate` (MiB)", Unit::MebibytesOfKibibytes, None),
+    row("expiration", "memory", "peak memory, `certs check-expiration` (MiB)", Unit::MebibytesOfKibibytes, None),
+    row("size", "bytes", "stripped program (MB)", Unit::Megabytes, None),
 ];
 
 /// Renders everything that was measured.
