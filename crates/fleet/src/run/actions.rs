@@ -34,7 +34,7 @@ impl Run<'_> {
             (Action::AddImages, _) => {
                 fleet.add_images(site, bundle()?, !self.order.plan.creates_node(&step.host))
             }
-            (Action::UpgradeCluster, _) => fleet.upgrade_cluster(site),
+            (Action::UpgradeCluster, _) => self.upgrade_cluster(step, site),
             (Action::ConfigureCluster, _) => {
                 fleet.with_rollouts(step, site, || fleet.configure_cluster(site, self.order.plan))
             }

@@ -25,8 +25,6 @@ use crate::run::supplied_bundle::Supply;
 
 /// The file name of the uploaded Pod network manifest on a host.
 const MANIFEST: &str = "network.yaml";
-/// With this flag, an upgrade applies no patches.
-pub(super) const DRY_RUN: &str = "--dry-run";
 
 impl Fleet<'_> {
     /// Records the applied values of the cluster file in the cluster and on its nodes, so that a later run can
@@ -120,7 +118,7 @@ impl Fleet<'_> {
             site.operate(&words.chain(patches).collect::<Vec<_>>(), &[])
         };
         let upgraded = upgrade();
-        let phases = if upgraded.is_ok() && !words.contains(&DRY_RUN) { phases.to_vec() } else { Vec::new() };
+        let phases = if upgraded.is_ok() { phases.to_vec() } else { Vec::new() };
         let files = self.file.own_settings(site.host).patches;
         upgraded.and(receive(site.connection, Received::Patches { files, phases }))
     }

@@ -31,7 +31,7 @@ use crate::connection::{Connection, Site};
 use crate::file::endpoint::{is_same_address, with_port};
 use crate::file::{Endpoint, Role, add_argument};
 use crate::plan::{Plan, is_of_dns, remembered_of};
-use crate::run::changes::{DRY_RUN, with_network};
+use crate::run::changes::with_network;
 
 /// How long a proxy listens before it takes the virtual address, and how often that is awaited.
 const ELECTION_TIME: Duration = Duration::from_secs(5);
@@ -226,23 +226,6 @@ impl Fleet<'_> {
     pub(crate) fn stop_proxy(&self, site: Site<'_>) -> Result<(), FleetError> {
         let is_ours = self.file.endpoint.as_ref().is_some_and(|endpoint| endpoint.is_on(site.host));
         if is_ours { site.connection.query(&StopProxy) } else { Ok(()) }
-    }
-
-    /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the cluster file.
-    pub(crate) fn upgrade_cluster(&self, site: Site<'_>) -> Result<(), FleetError> {
-        let words = self.apply_command().into_iter().chain(self.file.options.manifest_edits.flag());
-        self.upgrade(site, &Vec::from_iter(words), &Phase::ALL)
-    }
-
-    /// Fails if [`Self::upgrade_cluster`] would refuse to begin.
-    pub(crate) fn check_upgrade(&self, site: Site<'_>) -> Result<(), FleetError> {
-        let words = self.apply_command().into_iter().chain(self.file.options.manifest_edits.flag());
-        self.upgrade(site, &Vec::from_iter(words.chain([DRY_RUN])), &Phase::ALL)
-    }
-
-    /// The subcommand of `upgrade` that upgrades the cluster.
-    pub(crate) fn apply_command(&self) -> [&str; 3] {
-        ["apply", &self.file.kubernetes_version, "--yes"]
     }
 
     /// Applies the cluster-wide settings of the cluster file. They are compared again first, because an upgrade may

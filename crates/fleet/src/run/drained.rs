@@ -43,9 +43,7 @@ impl<'a> Run<'a> {
         let phases: &[Phase] =
             if step.action == Action::UpgradeNode { &Phase::ALL } else { &[Phase::Kubelet] };
         let bundle = self.order.plan.needs_bundle(step).then(|| self.order.supplies.of(step.action, site));
-        let is_first = step.action == Action::UpgradeNode && self.upgrades_cluster(&step.host);
-        let command: &[&str] = if is_first { &self.fleet.apply_command() } else { &["node"] };
-        self.fleet.upgrade_node(site, command, bundle.transpose()?, phases)
+        self.fleet.upgrade_node(site, &["node"], bundle.transpose()?, phases)
     }
 
     /// Does something that may reboot a host. If that is the member, another one holds the cluster's lock from now on.

@@ -1,7 +1,11 @@
 //! The upgrade of the cluster, together with that of its first node.
 //!
-//! A kubelet of another release restarts all static Pods. So the node is drained first, gets both at once, and restarts its control plane
-//! only once. If it cannot be drained, the cluster is upgraded alone.
+//! A kubelet of another release restarts all static Pods. So `upgrade apply` drains its node after its checks, installs the kubelet with the
+//! manifests, and restarts the control plane only once. A drain that needs the run's own care comes later, in the node's step.
+
+use cluster::api::schema::GoDuration;
+use kubeadm::actions::node::drain::forecast::{Concern, DrainEffect, DrainFinding};
+use lifecycle::settings::own_settings::Phase;
 
 use super::{HostEvent, Run};
 use crate::FleetError;
@@ -9,43 +13,48 @@ use crate::connection::Site;
 use crate::plan::{Action, Step};
 
 impl<'a> Run<'a> {
-    /// Runs the step that upgrades the cluster.
-    pub(super) fn upgrade_cluster(&self, step: &'a Step) {
-        if let Some(of_node) = self.combined_with(step).filter(|_| !self.is_cut_short()) {
-            if let Err(error) = self.on_site(step, |site| self.check_upgrade(site)) {
-                return self.fail(step, error);
-            }
-            self.guard(of_node.action, &[of_node]);
-            self.attempt(of_node);
-            if self.is_done(of_node) {
-                (self.order.on_event)(&step.host, HostEvent::Begun(step.action));
-                (self.order.on_event)(&step.host, HostEvent::Done(step.action));
-                return self.outcome().done.push(step.clone());
-            }
+    /// Upgrades the host's control plane and the cluster-wide configuration, and if possible the rest of the node.
+    pub(super) fn upgrade_cluster(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
+        let (fleet, file) = (self.fleet, self.fleet.file);
+        let mut words = vec!["apply", &file.kubernetes_version, "--yes"];
+        if self.included_in(step).is_none() {
+            words.extend(file.options.manifest_edits.flag());
+            return fleet.upgrade(site, &words, &Phase::ALL);
         }
-        self.all(&[step], 1);
+        let timeout = format!("--drain-timeout={}", GoDuration::from(file.drain.timeout_or_default()));
+        words.push(&timeout);
+        fleet.upgrade_node(site, &words, Some(self.order.supplies.of(step.action, site)?), &Phase::ALL)
     }
 
-    /// Whether the upgrade of this node includes that of the cluster.
-    pub(super) fn upgrades_cluster(&self, host: &str) -> bool {
-        let step = Step::new(host, Action::UpgradeCluster);
-        self.order.plan.steps.contains(&step) && !self.is_done(&step)
+    /// Reports the steps as done whose work these have included.
+    pub(super) fn finish_included(&self, steps: &[&Step]) {
+        let done = steps.iter().filter(|step| self.is_done(step));
+        for included in done.filter_map(|step| self.included_in(step)) {
+            (self.order.on_event)(&included.host, HostEvent::Begun(included.action));
+            (self.order.on_event)(&included.host, HostEvent::Done(included.action));
+            self.outcome().done.push(included.clone());
+        }
     }
 
-    /// The upgrade of the step's node, if its drain can come first. The Pods need another node, and none that has to be repaired first.
-    fn combined_with(&self, step: &Step) -> Option<&'a Step> {
-        let plan = self.order.plan;
-        let nodes = self.fleet.present_nodes();
-        let has_room = nodes.iter().any(|node| *node != step.host && !plan.creates_node(node));
-        let is_whole = plan.down.is_empty() && plan.drains.forecast.begun.is_empty();
+    /// The upgrade of a node, if this step includes it. Its Pods need another node, and nothing that the drain would have to wait for.
+    pub(super) fn included_in(&self, step: &Step) -> Option<&'a Step> {
+        if step.action != Action::UpgradeCluster {
+            return None;
+        }
+        let (plan, drains) = (self.order.plan, &self.order.plan.drains);
+        let has_other_node =
+            self.fleet.present_nodes().iter().any(|it| *it != step.host && !plan.creates_node(it));
+        let may_wait = |finding: &DrainFinding| {
+            finding.node.as_ref().is_none_or(|node| *node == step.host)
+                && (finding.effect == DrainEffect::MayBlock || finding.concern == Concern::NoOtherNode)
+        };
+        let is_plain = has_other_node
+            && plan.down.is_empty()
+            && drains.unknown.is_none()
+            && drains.wait_for.is_empty()
+            && drains.forecast.begun.is_empty()
+            && !drains.forecast.findings.iter().any(may_wait);
         let of_node = plan.steps.iter().find(|it| it.action == Action::UpgradeNode && it.host == step.host);
-        of_node.filter(|it| has_room && is_whole && plan.needs_bundle(it))
-    }
-
-    /// Makes the checks of the upgrade before the drain. The upgrade itself repeats their warnings.
-    fn check_upgrade(&self, site: Site<'_>) -> Result<(), FleetError> {
-        self.confirm(site.connection)?;
-        (self.order.on_event)(&site.host.name, HostEvent::Batch("checking the upgrade of the cluster"));
-        self.fleet.check_upgrade(Site { event: &|_| {}, ..site })
+        of_node.filter(|it| is_plain && plan.needs_bundle(it))
     }
 }

@@ -111,7 +111,7 @@ impl<'a> Run<'a> {
     /// How a step passes the gate. A host that becomes a node passes once, as a node, and a new cluster has nothing to compare with.
     pub(super) fn gate_of(&self, step: &Step) -> Option<Gate> {
         let plan = self.order.plan;
-        let gate = step.action.gate();
+        let gate = self.included_in(step).unwrap_or(step).action.gate();
         let applies = match gate {
             Gate::Exempt(_) => false,
             Gate::Cluster(_) => plan.member.is_some(),

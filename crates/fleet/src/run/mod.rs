@@ -160,18 +160,19 @@ impl Fleet<'_> {
 impl<'a> Run<'a> {
     /// Runs the steps that have the place of one action.
     fn run_steps(&self, action: Action, steps: &[&'a Step]) {
-        self.guard(action, steps);
+        let included = steps.first().and_then(|step| self.included_in(step));
+        self.guard(included.map_or(action, |step| step.action), steps);
         if matches!(action, Action::SwitchEndpoint | Action::Init | Action::JoinControlPlane) {
             self.require_one_holder(steps);
         }
         match action {
             Action::SwitchEndpoint => self.switch_endpoint(steps),
-            Action::UpgradeCluster => steps.iter().for_each(|step| self.upgrade_cluster(step)),
             Action::JoinControlPlane => self.join_side_by_side(steps),
             Action::Join => self.join_workers(steps),
             _ => self.at_pace(action, steps),
         }
         match action {
+            Action::UpgradeCluster => self.finish_included(steps),
             Action::UpgradeNode => self.finish_kube_proxy(),
             Action::StartProxy => self.require_one_holder(steps),
             _ => self.require_cluster(steps),

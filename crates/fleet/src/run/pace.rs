@@ -75,7 +75,7 @@ impl<'a> Run<'a> {
     }
 
     /// Runs a step. Returns it if its node could not be drained, and has not had its second attempt.
-    pub(super) fn attempt(&self, step: &'a Step) -> Option<&'a Step> {
+    fn attempt(&self, step: &'a Step) -> Option<&'a Step> {
         match self.step(step).err()? {
             error @ FleetError::Undrained { .. }
                 if step.action.drains_for_a_while()
@@ -91,14 +91,12 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Spreads the steps over the zones, after those that are urgent. A node that could not be drained comes last.
+    /// Spreads the steps over the zones, after those that are urgent.
     fn in_order(&self, steps: &[&'a Step]) -> Vec<&'a Step> {
         let zone =
             |step: &Step| self.host(step).and_then(|host| host.labels.get(ZONE)).map_or("", String::as_str);
         let mut ordered = spread(steps, zone);
-        let is_passed_over = |step: &Step| lock(&self.passed_over).contains(&(step.action, &step.host));
-        ordered
-            .sort_by_key(|step| (!self.is_suspect(&step.host), !self.is_urgent(step), is_passed_over(step)));
+        ordered.sort_by_key(|step| (!self.is_suspect(&step.host), !self.is_urgent(step)));
         ordered
     }
 

@@ -33,7 +33,7 @@ use crate::actions::kubelet::change::KubeletChange;
 use crate::actions::kubelet::former_kubelet::FormerKubelet;
 use crate::actions::kubelet::service;
 use crate::actions::node::change::NodeChange;
-use crate::actions::node::drain::{Drain, Losses};
+use crate::actions::node::drain::{Drain, Losses, reopen_after};
 use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::actions::node::runtime_restart::RestartRuntime;
 use crate::change::Change;
@@ -41,10 +41,13 @@ use crate::config::release_choice::kubelet_version;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::this_node;
 use crate::plan::{Fold, Step};
+use crate::situation::administrator;
 use crate::{Context, Event};
 
 /// The phase that these steps belong to.
 const PHASE: &str = "kubelet-config";
+/// Why the node is cordoned.
+const CORDON_REASON: &str = "upgrade";
 /// The step during which the kubelet does not run.
 const STANDSTILL: &str = "kubelet-config/programs";
 /// The step in which the control plane restarts for a new kubelet.
@@ -128,7 +131,7 @@ pub(super) async fn plan(
     let step = |name: &str, changes| Step { id: format!("{PHASE}/{name}"), phase: PHASE, changes };
     let node = this_node::name(context).await;
     let drain = drain.map(|(losses, limit)| {
-        let drain = Drain { node: node.clone(), reason: Some("upgrade"), losses, limit };
+        let drain = Drain { node: node.clone(), reason: Some(CORDON_REASON), losses, limit };
         step("drain", vec![Change::Node(NodeChange::Drain(drain))])
     });
     let upgrade = match &source {
@@ -220,6 +223,19 @@ fn owes_hand_over(run: &Fold) -> bool {
     let is_kubelet = |entry: &str| entry.ends_with("/bin/kubelet");
     run.touched.iter().any(|touch| is_kubelet(&touch.target))
         && !run.done.iter().any(|step| step == HAND_OVER)
+}
+
+/// Uncordons the node after an upgrade that has drained it, and has left the former version running. A failure is a warning.
+pub(super) async fn undo_drain(context: Context<'_>) {
+    let node = this_node::name(context).await;
+    let reopened = match administrator(context.host, None).await {
+        Some(client) => reopen_after(&client, &node, CORDON_REASON).await.is_ok(),
+        None => false,
+    };
+    if !reopened {
+        context
+            .tell(Event::warning(format!("this node may still be cordoned; run: kubectl uncordon {node}")));
+    }
 }
 
 /// Starts the kubelet again if the step that stopped it has failed. The node then runs with the binaries that it has so

@@ -15,7 +15,7 @@ use host::{Code, Explain, Host, HostError, ShellWord};
 use thiserror::Error;
 use tokio::time::sleep;
 
-use super::guard;
+use super::{drain_and_replace, guard};
 use crate::Context;
 use crate::actions::certificates::kept_pairs;
 use crate::actions::cluster::api::ApiAccess;
@@ -249,6 +249,9 @@ async fn undo(context: Context<'_>, permit: &Permit) -> Result<Settled, SettleEr
         bring_back(host, &former)?;
         let told = perform(host, ServiceAction::Restart, context.called_as)?;
         told.into_iter().for_each(|event| context.tell(event));
+    }
+    if fold.touched.iter().any(|touch| touch.verb == "drain") {
+        drain_and_replace::undo_drain(context).await;
     }
     record.append(host, &Entry::Failed { step: UNDO.into(), code: "change.rolled-back".into() })?;
     record.append(host, &Entry::End)?;

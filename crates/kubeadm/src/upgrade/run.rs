@@ -140,7 +140,8 @@ impl<'a> Upgrade<'a> {
         let has_control_plane = this_node::has_control_plane(context.host);
         let is_drained = has_control_plane
             && request.care.drain.is_some()
-            && drain::is_drained(&self.client, &config.node_registration.name).await;
+            && (request.scope == Scope::Cluster
+                || drain::is_drained(&self.client, &config.node_registration.name).await);
         let version = &config.cluster.kubernetes_version;
         let pods = has_control_plane.then(|| ControlPlaneHost {
             pods: static_pod_host(config, settings),
@@ -327,6 +328,9 @@ impl<'a> Upgrade<'a> {
             }
             Ok(()) => true,
         };
+        if outcome.is_err() && is_over && request.scope == Scope::Cluster && care.drain.is_some() {
+            drain_and_replace::undo_drain(context).await;
+        }
         if outcome.is_ok() {
             disk::require_at_boot(context)?;
             shared.save(&self.client).await.map_err(|source| UpgradeError::Change {

@@ -106,8 +106,15 @@ pub(super) fn plan(inputs: &Inputs<'_>) -> Plan<Change> {
     let is_selected = |step: &Step<Change>| inputs.selection.includes(step.phase);
     let mut steps = Vec::from_iter(inputs.around.download.clone());
     steps.extend(before.into_iter().filter(is_selected));
-    // Drain only after the control plane is upgraded, so that a rollback leaves the node's Pods untouched.
-    steps.extend(inputs.around.drain.clone());
+    match (inputs.around.drain.clone(), inputs.scope) {
+        // The drain follows all checks, and lets the new kubelet come with the control plane.
+        (Some(Step { changes, .. }), Scope::Cluster) => {
+            let drain = Step { id: "control-plane/drain".into(), phase: "control-plane", changes };
+            steps.insert(steps.iter().take_while(|step| step.phase == "preflight").count(), drain);
+        }
+        // Drain only after the control plane is upgraded, so that a rollback leaves the node's Pods untouched.
+        (drain, _) => steps.extend(drain),
+    }
     steps.extend(kubelet_and_rest.into_iter().filter(is_selected));
     steps.extend(inputs.around.after.iter().cloned());
     Plan { operation: "upgrade", steps }

@@ -4,14 +4,9 @@ use cluster::kube::ObjectPath;
 use serde_json::Value;
 
 use super::{GateResult, Scene, UpgradeCheck, warning};
-use crate::actions::node::drain::is_drained;
 use crate::context::finding::Finding;
 
 pub(super) async fn check(scene: &Scene<'_>) -> GateResult {
-    // The drain for this upgrade has just used the budgets, and its plan has checked them.
-    if is_drained(scene.client, &scene.config.node_registration.name).await {
-        return Ok(Vec::new());
-    }
     let path = ObjectPath::collection("policy/v1", "PodDisruptionBudget", "")?;
     Ok(scene.client.list(&path, None).await?.iter().filter_map(check_budget).collect())
 }

@@ -315,8 +315,7 @@ impl Cluster {
                 self.register_with_cloud(host, &documents()[0]);
             }
             ["init", "phase", "upload-config", ..] => self.settings = settings_in(&documents()),
-            ["upgrade", "apply", .., "--dry-run"] => {}
-            ["upgrade", "apply", version, "--yes", "--drain", ..] => {
+            ["upgrade", "apply", version, "--yes", _, "--drain", ..] => {
                 self.version = (*version).into();
                 self.install_version(host);
                 self.node(host).is_cordoned_by_us = false;

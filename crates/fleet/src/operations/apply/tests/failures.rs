@@ -107,7 +107,6 @@ fn an_upgrade_survives_a_failure_at_each_step() {
             "cp1 renewUnits",
             "cp1 drainNode",
             "cp1 drainNode",
-            "cp1 drainNode",
             "cp1 confirm",
             "cp1 facts",
             "cp1 backupKey",

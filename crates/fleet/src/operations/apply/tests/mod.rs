@@ -216,7 +216,7 @@ fn nodes_move_first_and_the_rest_of_the_file_has_its_own_question() {
 }
 
 #[test]
-fn the_first_node_is_upgraded_together_with_the_cluster_unless_it_cannot_be_drained() {
+fn the_first_node_is_upgraded_together_with_the_cluster_unless_its_drain_is_in_doubt() {
     let start = World::to_upgrade_from("v1.36.0");
     let upgrades = |script: &Script| {
         let log = start.clone().apply(script);
@@ -224,11 +224,12 @@ fn the_first_node_is_upgraded_together_with_the_cluster_unless_it_cannot_be_drai
         let upgrades = log.changes.iter().filter(|change| change.contains(" upgrade "));
         Vec::from_iter(upgrades.map(|it| it.replace(" upgrade", "").replace(&format!(" {VERSION}"), "")))
     };
-    assert_eq!(upgrades(&Script::default()), ["cp1 apply", "cp1 apply", "cp2 node", "w1 node"]);
+    assert_eq!(upgrades(&Script::default()), ["cp1 apply", "cp2 node", "w1 node"]);
     let calls = start.clone().apply(&Script::default()).calls;
-    let drain = calls["cp1"].iter().position(|call| call == "drainNode").unwrap();
-    let script = Script { failing: Some(("cp1".into(), drain, user::Mishap::Refusal)), ..Script::default() };
-    assert_eq!(upgrades(&script), ["cp1 apply", "cp1 apply", "cp2 node", "cp1 node", "w1 node"]);
+    let forecast = calls["cp1"].iter().position(|call| call == "foreseeDrains").unwrap();
+    let script =
+        Script { failing: Some(("cp1".into(), forecast, user::Mishap::Refusal)), ..Script::default() };
+    assert_eq!(upgrades(&script), ["cp1 apply", "cp1 node", "cp2 node", "w1 node"]);
 }
 
 #[test]
@@ -241,11 +242,7 @@ fn one_question_covers_all_stages_of_an_upgrade() {
     assert_eq!(log.questions, [Confirmation::Plan]);
     assert_eq!(log.downloads, [between.as_str(), VERSION, VERSION]);
     let upgrades = log.changes.iter().filter_map(|change| change.strip_prefix("cp1 upgrade apply "));
-    assert_eq!(
-        Vec::from_iter(upgrades),
-        [between.as_str(), &between, VERSION, VERSION],
-        "each after its dry run"
-    );
+    assert_eq!(Vec::from_iter(upgrades), [between.as_str(), VERSION]);
     assert!(world.cluster.nodes.values().all(|node| node.version == VERSION), "{world:?}");
 }
 
