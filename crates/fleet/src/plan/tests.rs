@@ -501,7 +501,11 @@ fn an_upgrade_that_has_failed_before_it_stored_its_version_is_repeated() {
     let upgrades = |stored: &str| {
         let remark = Remark { message: String::new(), help: Condition::UpgradeRest.advice() };
         let mut seen = FleetState {
-            hosts: [("cp1".into(), (member("cp1", true), 0))].into(),
+            hosts: [(
+                "cp1".into(),
+                (HostFacts { api_server: Some("v1.37.0".into()), ..member("cp1", true) }, 0),
+            )]
+            .into(),
             situations: [("cp1".into(), Summary { unfinished: vec![remark], ..Summary::default() })].into(),
             ..FleetState::default()
         };

@@ -293,7 +293,9 @@ impl<'a> View<'a> {
         let download = if is_from_packages { Action::DownloadUpgrade } else { Action::LoadImages };
         let is_upgrader = self.upgrader.is_some_and(|it| it.name == host.name);
         match versions(found, version) {
-            Versions::Right if is_upgrader => Ok(vec![Action::UpgradeCluster, Action::UpgradeNode]),
+            Versions::Right if is_upgrader && found.api_server.is_some() => {
+                Ok(vec![Action::UpgradeCluster, Action::UpgradeNode])
+            }
             // The programs are new, but an earlier run stopped before the new kubelet worked.
             Versions::Right if is_unfinished || self.node(host).is_some_and(is_behind) => {
                 Ok(vec![Action::UpgradeNode])
