@@ -3,18 +3,23 @@
 use cluster::api::feature_gates::ROOTLESS_CONTROL_PLANE;
 use cluster::api::internal::{Arg, InitConfiguration};
 use cluster::api::schema::GoDuration;
+use cluster::artifacts::layout::MANIFESTS_DIR;
 use cri::CgroupDriver;
 
 use crate::actions::components::change::ComponentChange;
+use crate::actions::components::static_pod_host::StaticPodHost;
 use crate::actions::components::trial::Trial;
 use crate::actions::etcd::change::EtcdChange;
 use crate::actions::etcd::first_start::FirstStart;
 use crate::change::Change;
 use crate::control_plane::artifacts::Artifacts;
 use crate::observed::shutdown_delay;
-use crate::plan::Step;
+use crate::plan::{Plan, Step};
 use crate::preflight::IgnoredChecks;
 use crate::{Context, Difference};
+
+/// The phase that writes the manifest of a stacked etcd.
+const ETCD: &str = "etcd/local";
 
 /// Plans the trial, which finds arguments that a component rejects. Without `extraArgs` and patches, no trial is needed.
 pub(super) fn plan(
@@ -45,20 +50,39 @@ pub(super) fn plan(
     Some(Step::one(format!("{PHASE}/arguments"), PHASE, Change::Component(ComponentChange::Trial(trial))))
 }
 
-/// Plans the first start of etcd, if the cluster has an endpoint and so may get more members.
-pub(super) fn first_start(context: Context<'_>, config: &InitConfiguration) -> Option<Change> {
+/// Adds the first start of etcd to the plan, if the cluster has an endpoint and so may get more members.
+pub(super) fn add_first_start(context: Context<'_>, config: &InitConfiguration, plan: &mut Plan<Change>) {
     let cluster = &config.cluster;
+    let has = |phase| plan.steps.iter().any(|step| step.phase == phase);
     let is_planned = context.does(Difference::FoundsEtcdOnce)
         && !cluster.control_plane_endpoint.is_empty()
-        && !cluster.has_feature(ROOTLESS_CONTROL_PLANE)
-        && !config.dry_run;
-    is_planned.then(|| {
-        Change::Etcd(EtcdChange::FirstStart(FirstStart {
-            cri_socket: config.node_registration.cri_socket.clone(),
+        && !config.dry_run
+        && has(ETCD)
+        && has("kubelet-start");
+    if !is_planned {
+        return;
+    }
+    let mut add = |phase, change| {
+        if let Some(step) = plan.steps.iter_mut().find(|step| step.phase == phase) {
+            step.changes.push(Change::Etcd(change));
+        }
+    };
+    let cri_socket = config.node_registration.cri_socket.clone();
+    if !cluster.has_feature(ROOTLESS_CONTROL_PLANE) {
+        let start = FirstStart {
+            cri_socket: cri_socket.clone(),
             cgroup_driver: cgroup_driver(config),
             certificates: (&cluster.certificates_dir).into(),
-        }))
-    })
+        };
+        add(ETCD, EtcdChange::FirstStart(start));
+    }
+    let pods = StaticPodHost {
+        manifests: MANIFESTS_DIR.into(),
+        api_server_address: config.local_api_endpoint.advertise_address.clone(),
+        cri_socket,
+        limit: config.timeouts.control_plane_component_health_check,
+    };
+    add("wait-control-plane", EtcdChange::FinishFirstStart(pods));
 }
 
 fn cgroup_driver(config: &InitConfiguration) -> Option<CgroupDriver> {

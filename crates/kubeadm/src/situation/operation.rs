@@ -94,7 +94,7 @@ macro_rules! operations {
 
 operations! {
     //                                                   Setup  Upgr.  Rest   Migr.  Resto. Rotat. Encr.  Cl.re. Halted Patch  Runti. Addre.
-    Init                "init"                          [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Nothing;
+    Init                "init"                          [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Exempt("its cluster has no other member yet");
     InitPhase           "init phase"                    [Go     Warn   Go     Go     Warn   Go     Go     Go     Warn   Go     Go     Warn  ] Nothing;
     Join                "join"                          [Go     Go     Go     Go     Go     Go     Go     Go     Refuse Go     Go     Go    ] Nothing;
     JoinControlPlane    "join --control-plane"          [Go     Go     Go     Go     Go     Refuse Go     Go     Refuse Go     Go     Go    ] Exempt("its new member has no vote yet");

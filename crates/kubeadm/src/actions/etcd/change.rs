@@ -6,6 +6,7 @@ use super::first_start::{self, FirstStart};
 use super::join_etcd::{self, CheckEtcd, JoinEtcd};
 use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::components::disruption::Disruption;
+use crate::actions::components::static_pod_host::StaticPodHost;
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 use crate::plan::Touch;
@@ -15,6 +16,8 @@ use crate::plan::Touch;
 pub enum EtcdChange {
     /// Founds the cluster before the kubelet starts its first member.
     FirstStart(FirstStart),
+    /// Restarts the first member, if its first start was left to the kubelet.
+    FinishFirstStart(StaticPodHost),
     /// Takes the turn, and checks that a majority of members is healthy.
     Check(CheckEtcd),
     /// Removes the learner of the next holder of the lock, if that node has disappeared.
@@ -27,7 +30,9 @@ impl Act for EtcdChange {
     fn touch(&self) -> Option<Touch> {
         match self {
             Self::Check(_) | Self::Tidy(_) => None,
-            Self::FirstStart(_) => Some(Touch::new("write", Component::Etcd.manifest())),
+            Self::FirstStart(_) | Self::FinishFirstStart(_) => {
+                Some(Touch::new("write", Component::Etcd.manifest()))
+            }
             Self::Join(wanted) => {
                 Some(Touch::new("write", wanted.manifests.join("etcd.yaml").display().to_string()))
             }
@@ -38,7 +43,7 @@ impl Act for EtcdChange {
         let context = run.progress.context;
         match self {
             Self::Check(_) => context.tell(Notice::WouldCheckEtcd.into()),
-            Self::FirstStart(_) | Self::Tidy(_) => {}
+            Self::FirstStart(_) | Self::FinishFirstStart(_) | Self::Tidy(_) => {}
             Self::Join(wanted) => join_etcd::dry_run(context.host, wanted, context.reporter)?,
         }
         Ok(())
@@ -48,6 +53,7 @@ impl Act for EtcdChange {
         let context = run.progress.context;
         match self {
             Self::FirstStart(wanted) => first_start::perform(context, &run.api, wanted).await?,
+            Self::FinishFirstStart(pods) => first_start::finish(run, pods).await?,
             Self::Check(wanted) => {
                 context.tell(Notice::CheckingEtcd.into());
                 let client = run.api.administrator(context.host).await?;

@@ -1,7 +1,8 @@
 //! Founds the etcd of a cluster that others may join, before the kubelet starts it.
 //!
 //! Only a member's first start needs `--initial-cluster-state=new`, which is [dangerous](super::founding) ever after. Changing the
-//! manifest later would restart the control plane. So that start happens in a container of its own.
+//! manifest later would restart the control plane. So that start happens in a container of its own. Only if it fails there, the kubelet
+//! makes it, and [`finish`] pays for that restart.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,9 +13,12 @@ use cri::{CgroupDriver, Limits, Program, Runtime};
 use host::{Diagnostic, Host, KeepTop};
 use tokio::time::sleep;
 
-use super::founding::found_no_cluster;
+use super::founding::{MemberArguments, found_no_cluster};
 use super::member_host::{DATA, stored_members};
+use crate::actions::act::Executor;
 use crate::actions::cluster::api::ApiAccess;
+use crate::actions::components::disruption::Disruption;
+use crate::actions::components::static_pod_host::StaticPodHost;
 use crate::actions::components::{health, trial};
 use crate::actions::error::ChangeError;
 use crate::actions::host::etcd_user;
@@ -66,11 +70,23 @@ pub(super) async fn perform(
             host.rename(&staging.join(DATA), &data)?;
             etcd_user::observe(host)?.map_or(Ok(()), |user| etcd_user::give_data(host, &directory, user))?;
         }
-        Err(reason) => context.tell(Event::warning(format!(
-            "until this node's first upgrade, its etcd founds a new cluster if its data is lost, because it did not start outside its Pod: {reason}"
-        ))),
+        Err(reason) => context
+            .tell(Event::detail(1, format!("[etcd] the kubelet starts etcd for the first time: {reason}"))),
     }
     Ok(host.remove_tree(&staging, KeepTop::Remove)?)
+}
+
+/// Restarts the member that the kubelet has founded, so that it never founds another cluster.
+pub(super) async fn finish(run: &Executor<'_>, pods: &StaticPodHost) -> Result<(), ChangeError> {
+    let context = run.progress.context;
+    let manifest = Manifest::read(context.host, Component::Etcd)?;
+    if manifest.is_none_or(|it| MemberArguments::of(&it) == MemberArguments::Final) {
+        return Ok(());
+    }
+    context.say("[etcd] Restarting etcd with --initial-cluster-state=existing");
+    let disruption = Disruption::exempt(run.permit()?)?;
+    found_no_cluster(context.host)?;
+    pods.restart_pods(context, &disruption, &run.api, &[Component::Etcd]).await
 }
 
 /// Runs etcd until it has founded its cluster in `staging`. The inner error says why it has not. Afterwards, etcd is known to have stopped.
