@@ -29,8 +29,9 @@ const DRY_RUN: &str = "[upgrade/successful] Finished dryrunning successfully!\n"
 const NODE_DONE: &str = "\n[upgrade] SUCCESS! `upgrade node` has finished on this node.\n";
 /// What follows `upgrade apply`. Both commands are named, because the nodes of one cluster can differ.
 const NODE_STEPS: &str = "
-After `upgrade apply`, upgrade each node that has an older kubelet, one at a time: first this node, then the other
-control-plane nodes, then the worker nodes. If a node has patches, add --patches DIRECTORY.
+After `upgrade apply`, upgrade each node that has an older kubelet, one at a time: first the control-plane nodes,
+beginning with this one unless it got its kubelet already, then the worker nodes.
+If a node has patches, add --patches DIRECTORY.
 
   with a kubelet from apt or dnf:  kubewright upgrade node --drain --packages
   with any other kubelet:          kubewright upgrade node --drain --bundle FILE
