@@ -19,7 +19,7 @@ use super::bench::pairs::Arm;
 use super::{BUILD, DEFAULT_VERSION, KEEP, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::in_tree;
-use crate::documents::results::publish;
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 use report::Report;
@@ -35,7 +35,7 @@ const DELAY: Flag = Flag {
 };
 const WITHOUT_KUBEADM: Flag =
     Flag { name: "--without-kubeadm", value: None, help: "measure only Kubewright" };
-pub const FLAGS: &[Flag] = &[BUILD, PAIRS, DELAY, WITHOUT_KUBEADM, KEEP];
+pub const FLAGS: &[Flag] = &[BUILD, PAIRS, DELAY, WITHOUT_KUBEADM, KEEP, WRITE];
 
 /// The folder with the table of rows and the scripts.
 const SOURCES: &str = "xtask/src/commands/whole_clusters";
