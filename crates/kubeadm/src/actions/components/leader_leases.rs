@@ -7,6 +7,7 @@ use std::time::Duration;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
+use cri::{Container, ContainerState};
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -18,13 +19,14 @@ use crate::{Context, Difference};
 const LEASE_DURATION: Duration = Duration::from_secs(15);
 const ELECTED: [Component; 2] = [Component::KubeControllerManager, Component::KubeScheduler];
 
-/// Releases the Leases that these components last renewed before they `stopped`, as soon as an API server responds. A failure costs
-/// only the time until they expire.
+/// Releases the Leases of the `stopped` components, as soon as an API server responds. `containers` were `listed` after the stop.
+/// A failure costs only the time until the Leases expire.
 pub(super) async fn release(
     context: Context<'_>,
     api: &ApiAccess,
-    components: &[Component],
-    stopped: Timestamp,
+    stopped: &[Component],
+    containers: &[Container],
+    listed: Timestamp,
 ) {
     let host = context.host;
     // A Lease names its holder by the host name, which is known to be unique only if the node has it too.
@@ -36,11 +38,19 @@ pub(super) async fn release(
     let Ok(client) = api.clone().client(host).await else { return };
     let deadline = Deadline::after(LEASE_DURATION);
     let client = client.until(deadline);
-    for component in ELECTED.into_iter().filter(|it| components.contains(it)) {
+    for component in ELECTED.into_iter().filter(|it| stopped.contains(it)) {
+        let stopped = without_holder_until(component, containers, listed);
         let _ = Poll::shared()
             .retry(deadline, async || release_one(&client, component, &host_name, stopped).await)
             .await;
     }
+}
+
+/// No process that still runs has renewed the component's Lease before this time. The kubelet may have started a successor already.
+fn without_holder_until(component: Component, containers: &[Container], listed: Timestamp) -> Timestamp {
+    let running =
+        containers.iter().filter(|it| it.name == component.name() && it.state == ContainerState::Running);
+    running.map(|it| Timestamp::try_from(it.created).unwrap_or(Timestamp::MIN)).fold(listed, Timestamp::min)
 }
 
 async fn release_one(
@@ -70,6 +80,26 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_successor_that_runs_already_cannot_have_renewed_before_it_was_created() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let container = |name: &str, state, second| Container {
+            id: String::new(),
+            sandbox: String::new(),
+            name: name.into(),
+            attempt: 0,
+            image: String::new(),
+            state,
+            created: at(second).into(),
+        };
+        let containers = [
+            container("kube-controller-manager", ContainerState::Exited, 1),
+            container("kube-controller-manager", ContainerState::Running, 7),
+            container("etcd", ContainerState::Running, 2),
+        ];
+        assert_eq!(ELECTED.map(|it| without_holder_until(it, &containers, at(9))), [at(7), at(9)]);
+    }
 
     #[test]
     fn only_a_lease_of_this_host_from_before_the_stop_is_released() {

@@ -14,7 +14,7 @@ use cluster::api::image_reference;
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, MANIFESTS_DIR};
 use cluster::artifacts::static_pod::Component;
-use cri::{ContainerState, Limits, Runtime};
+use cri::{Limits, Runtime};
 use host::Observe;
 use host::files::{FileSpec, Staging};
 use host::service::ServiceAction;
@@ -276,7 +276,7 @@ impl StaticPodHost {
         self.wait_for_successors(context, api, &runtime, &Component::ALL).await
     }
 
-    /// Like [`Self::wait`], and meanwhile releases the Leases of those `stopped` components that do not run again yet.
+    /// Like [`Self::wait`], and meanwhile releases the Leases of the `stopped` components.
     async fn wait_for_successors(
         &self,
         context: Context<'_>,
@@ -285,11 +285,9 @@ impl StaticPodHost {
         stopped: &[Component],
     ) -> Result<(), ChangeError> {
         let now = context.clock.now();
-        let mut running = containers(runtime, stopped).await.map_err(not_stopped)?;
-        running.retain(|it| it.state == ContainerState::Running);
-        let is_gone = |component: &Component| running.iter().all(|it| it.name != component.name());
-        let gone = Vec::from_iter(stopped.iter().copied().filter(is_gone));
-        tokio::join!(self.wait(context, api), leader_leases::release(context, api, &gone, now)).0
+        let containers = containers(runtime, stopped).await.map_err(not_stopped)?;
+        tokio::join!(self.wait(context, api), leader_leases::release(context, api, stopped, &containers, now))
+            .0
     }
 
     /// Waits until a healthy scheduler and controller manager reach the API server. Rollbacks and repairs do not require that, because
