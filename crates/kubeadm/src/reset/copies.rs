@@ -8,6 +8,7 @@ use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{
     ADMIN_KUBECONFIG, CERTIFICATES_DIR, ETCD_DATA_DIR, KUBERNETES_DIR, SUPER_ADMIN_KUBECONFIG,
 };
+use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload_certs::ENCRYPTION_FILE;
 use host::{FileKind, HostError, Observe, Secret};
 use jiff::Timestamp;
@@ -17,12 +18,13 @@ use super::facts::{EtcdData, ResetFacts};
 use super::{restore, warning};
 use crate::Context;
 use crate::actions::etcd::member_host::own_copies;
-use crate::actions::etcd::space;
+use crate::actions::etcd::{first_start, space};
 use crate::actions::host::former_copy;
 use crate::actions::host::kept_file::{KEPT_BY_FIXES, KEPT_BY_PHASES, KEPT_BY_REVERTS};
 use crate::certs::copies::in_homes;
 use crate::notes::{Note, NoteError};
 use crate::observed::encryption::{FORMER_KEYS, KEY_NAME_PREFIX, Provider, key_files, providers_by_resource};
+use crate::observed::manifest::Manifest;
 use crate::observed::this_node;
 use crate::plan::Fold;
 use crate::situation::{Feature, names};
@@ -215,7 +217,7 @@ fn directories_of_user(context: Context<'_>) -> Result<Vec<PathBuf>, HostError> 
     Ok(used)
 }
 
-/// What restores, recoveries and rejoins have set aside. A worker node may have had a member earlier.
+/// What restores, recoveries and rejoins have set aside, and what else etcd has beside its data. A worker node may have had a member earlier.
 fn of_etcd(host: &dyn Observe, leaving: &Leaving<'_>) -> Result<Vec<PathBuf>, HostError> {
     let data = &leaving.facts.etcd_data;
     let configured =
@@ -230,10 +232,25 @@ fn of_etcd(host: &dyn Observe, leaving: &Leaving<'_>) -> Result<Vec<PathBuf>, Ho
     for directory in [data.directory(), configured, usual].into_iter().flatten() {
         let copies = own_copies(host, directory)?.into_iter();
         found.extend(copies.filter(|(_, time)| time.is_none() || *time >= began).map(|(path, _)| path));
+        let first_start = directory.join(first_start::STAGING);
+        found.extend(host.info(&first_start)?.map(|_| first_start));
+    }
+    if data.directory().is_some() && !leaving.has_earlier_data {
+        found.extend(separate_log(host)?);
     }
     found.sort();
     found.dedup();
     Ok(found)
+}
+
+/// The directory of the argument `wal-dir`, if it has a log. etcd has then created it, and has written each Secret to it.
+fn separate_log(host: &dyn Observe) -> Result<Option<PathBuf>, HostError> {
+    let Some(directory) = Manifest::read(host, Component::Etcd)?.and_then(|etcd| etcd.file("wal-dir")) else {
+        return Ok(None);
+    };
+    let has_log =
+        entries(host, &directory)?.iter().any(|path| path.extension().is_some_and(|it| it == "wal"));
+    Ok(has_log.then_some(directory))
 }
 
 /// The files that fixes and reverts have replaced, if they have keys. Kubeconfigs of other clusters may still be needed.

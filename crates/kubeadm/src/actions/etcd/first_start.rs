@@ -29,7 +29,7 @@ use crate::{Context, Event};
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The data is written here, below the data directory, and gets its place only when it is whole.
-const STAGING: &str = "first-start";
+pub(crate) const STAGING: &str = "first-start";
 
 /// What the first start needs besides the manifest.
 #[derive(Clone, Debug)]

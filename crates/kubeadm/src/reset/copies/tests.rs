@@ -163,3 +163,22 @@ fn the_last_copy_of_the_key_to_an_external_etcd_stays() {
 fn a_repeated_reset_leaves_the_key_that_the_first_has_kept() {
     check(&[(ENCRYPTION_KEYS, true)], |machine, _| _ = machine.without_file("/etc/kubernetes/pki/ca.crt"));
 }
+
+#[test]
+fn a_separate_log_and_an_interrupted_first_start_go_with_the_data() {
+    let with_log_in = |directory: &str, machine: &mut FakeHost| {
+        let volumes =
+            "[{name: etcd-data, hostPath: {path: /var/lib/etcd}}, {name: fast, hostPath: {path: /fast}}]";
+        let mounts = "[{name: fast, mountPath: /fast}]";
+        let etcd = format!("{{name: etcd, command: [etcd, --wal-dir={directory}], volumeMounts: {mounts}}}");
+        let manifest = format!("spec: {{containers: [{etcd}], volumes: {volumes}}}");
+        machine.file("/etc/kubernetes/manifests/etcd.yaml", &manifest);
+    };
+    let files = [
+        ("/fast/log/0-0.wal", false),
+        ("/fast/mine", true),
+        ("/var/lib/etcd/first-start/member/snap/db", false),
+    ];
+    check(&files, |machine, _| with_log_in("/fast/log", machine));
+    check(&[("/fast/mine", true)], |machine, _| with_log_in("/fast", machine));
+}
