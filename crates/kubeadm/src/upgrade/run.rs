@@ -7,6 +7,7 @@ use cluster::artifacts::patches::Patches;
 use host::Diagnostic;
 
 use super::drain_and_replace::{self, ControlPlaneHost, Programs};
+use super::gates::webhooks;
 
 use super::error::UpgradeError;
 use super::interrupted::{self, BACKUPS, CERTIFICATES, VERSION, WORDS};
@@ -110,6 +111,15 @@ impl<'a> Upgrade<'a> {
         self.selection.includes("addon/coredns") || self.selection.includes("addon/kube-proxy")
     }
 
+    /// Whether the node's drain can precede the upgrade of its control plane.
+    async fn is_drained_first(&self, scope: Scope) -> bool {
+        match scope {
+            Scope::Node => drain::is_drained(&self.client, &self.config.node_registration.name).await,
+            // The drain might evict a webhook that has no other node, and without which the upgrade cannot end.
+            Scope::Cluster => webhooks::needed(&self.client).await.is_ok_and(|needed| needed.is_empty()),
+        }
+    }
+
     /// Renders the node's files, takes the host lock, and plans the steps.
     async fn plan(
         &self,
@@ -138,10 +148,8 @@ impl<'a> Upgrade<'a> {
         let time = context.clock.now().strftime("%Y-%m-%d-%H-%M-%S").to_string();
         let limit = settings.timeouts.kubelet_health_check;
         let has_control_plane = this_node::has_control_plane(context.host);
-        let is_drained = has_control_plane
-            && request.care.drain.is_some()
-            && (request.scope == Scope::Cluster
-                || drain::is_drained(&self.client, &config.node_registration.name).await);
+        let is_drained =
+            has_control_plane && request.care.drain.is_some() && self.is_drained_first(request.scope).await;
         let version = &config.cluster.kubernetes_version;
         let pods = has_control_plane.then(|| ControlPlaneHost {
             pods: static_pod_host(config, settings),

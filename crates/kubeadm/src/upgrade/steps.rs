@@ -106,16 +106,19 @@ pub(super) fn plan(inputs: &Inputs<'_>) -> Plan<Change> {
     let is_selected = |step: &Step<Change>| inputs.selection.includes(step.phase);
     let mut steps = Vec::from_iter(inputs.around.download.clone());
     steps.extend(before.into_iter().filter(is_selected));
+    let mut rest = Vec::from_iter(kubelet_and_rest.into_iter().filter(is_selected));
     match (inputs.around.drain.clone(), inputs.scope) {
         // The drain follows all checks, and lets the new kubelet come with the control plane.
-        (Some(Step { changes, .. }), Scope::Cluster) => {
+        (Some(Step { changes, .. }), Scope::Cluster) if inputs.around.kubelet.is_some() => {
             let drain = Step { id: "control-plane/drain".into(), phase: "control-plane", changes };
             steps.insert(steps.iter().take_while(|step| step.phase == "preflight").count(), drain);
         }
+        // The changes of the cluster may need Pods of this node.
+        (drain, Scope::Cluster) => rest.extend(drain),
         // Drain only after the control plane is upgraded, so that a rollback leaves the node's Pods untouched.
-        (drain, _) => steps.extend(drain),
+        (drain, Scope::Node) => steps.extend(drain),
     }
-    steps.extend(kubelet_and_rest.into_iter().filter(is_selected));
+    steps.extend(rest);
     steps.extend(inputs.around.after.iter().cloned());
     Plan { operation: "upgrade", steps }
 }

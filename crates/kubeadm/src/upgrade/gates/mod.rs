@@ -17,7 +17,7 @@ pub(super) mod manifests;
 mod nodes;
 mod space;
 pub(super) mod this_host;
-mod webhooks;
+pub(super) mod webhooks;
 
 use cluster::api::internal::InitConfiguration;
 use cluster::api::version::KubernetesVersion;

@@ -22,42 +22,60 @@ const CHANGED: [(&str, &str); 9] = [
     ("rbac.authorization.k8s.io", "roles"),
 ];
 
-pub(super) async fn check(scene: &Scene<'_>) -> GateResult {
-    let client = scene.client;
+/// A webhook with a Service, without which an upgrade cannot make its changes.
+pub(in crate::upgrade) struct NeededWebhook {
+    /// The kind and the name of its configuration.
+    configuration: (&'static str, String),
+    definition: Value,
+    service: Service,
+}
+
+/// Lists the webhooks that an upgrade needs.
+pub(in crate::upgrade) async fn needed(client: &Client) -> Result<Vec<NeededWebhook>, ApiError> {
     let namespace = client.get(&ObjectPath::collection("v1", "Namespace", "")?.named(KUBE_SYSTEM)).await?;
     let labels = namespace.pointer("/metadata/labels").cloned().unwrap_or_default();
-    let mut findings = Vec::new();
+    let mut found = Vec::new();
     for kind in KINDS {
         let configurations =
             client.list(&ObjectPath::collection("admissionregistration.k8s.io/v1", kind, "")?, None).await?;
         for configuration in &configurations {
+            let name = configuration.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
             let webhooks = configuration.get("webhooks").and_then(Value::as_array);
             for webhook in webhooks.into_iter().flatten().filter(|webhook| is_needed(webhook, &labels)) {
-                let Some(service) = Service::of(webhook) else { continue };
-                if service.answers(client).await? {
-                    continue;
-                }
-                let name =
-                    configuration.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
-                let hook = webhook.get("name").and_then(Value::as_str).unwrap_or_default();
-                let Service { namespace, name: service } = service;
-                // Whether such a webhook applies depends on the individual request, so it gets only a warning.
-                let is_choosy =
-                    ["objectSelector", "matchConditions"].iter().any(|field| demands(&webhook[*field]));
-                let found = if is_choosy { warning } else { error };
-                findings.push(found(
-                    UpgradeCheck::Webhooks,
-                    format!(
-                        "webhook {hook} of {kind} {name} must approve changes in {KUBE_SYSTEM}, but its Service \
-                         {namespace}/{service} has no ready Pod"
-                    ),
-                    format!(
-                        "start its Pods, or exclude {KUBE_SYSTEM} in its namespaceSelector: kubectl edit {} {name}",
-                        kind.to_lowercase()
-                    ),
-                ));
+                found.extend(Service::of(webhook).map(|service| NeededWebhook {
+                    configuration: (kind, name.into()),
+                    definition: webhook.clone(),
+                    service,
+                }));
             }
         }
+    }
+    Ok(found)
+}
+
+pub(super) async fn check(scene: &Scene<'_>) -> GateResult {
+    let mut findings = Vec::new();
+    for NeededWebhook { configuration: (kind, name), definition, service } in needed(scene.client).await? {
+        if service.answers(scene.client).await? {
+            continue;
+        }
+        let hook = definition.get("name").and_then(Value::as_str).unwrap_or_default();
+        let Service { namespace, name: service } = service;
+        // Whether such a webhook applies depends on the individual request, so it gets only a warning.
+        let is_choosy =
+            ["objectSelector", "matchConditions"].iter().any(|field| demands(&definition[*field]));
+        let found = if is_choosy { warning } else { error };
+        findings.push(found(
+            UpgradeCheck::Webhooks,
+            format!(
+                "webhook {hook} of {kind} {name} must approve changes in {KUBE_SYSTEM}, but its Service \
+                 {namespace}/{service} has no ready Pod"
+            ),
+            format!(
+                "start its Pods, or exclude {KUBE_SYSTEM} in its namespaceSelector: kubectl edit {} {name}",
+                kind.to_lowercase()
+            ),
+        ));
     }
     Ok(findings)
 }
