@@ -21,7 +21,7 @@ mod rounds;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
+use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Patience, Poll};
 use serde_json::Value;
 
 pub use cordon::{close, closed_for, reopen, reopen_after};
@@ -113,10 +113,14 @@ pub async fn perform(context: Context<'_>, client: &Client, wanted: &Drain) -> R
         return Ok(());
     }
     let mut drain = RunningDrain::new(context, client.clone(), wanted.clone(), DrainCaller::Command);
-    let (mut poll, mut reported) = (Poll::patient(), BTreeMap::new());
+    let deadline = Deadline::after(wanted.limit).told_to(&context.reporter);
+    let mut patience =
+        Patience::with(format!("the drain of node {}", wanted.node), deadline, Poll::patient());
+    let mut reported = BTreeMap::new();
     loop {
-        match drain.round(context).await? {
+        let cause = match drain.round(context).await? {
             DrainState::Waiting(left) => {
+                let first = left.first().map(|pod| format!("Pod {}: {}", pod.name, pod.cause));
                 for RemainingPod { name, cause, is_evicted, .. } in left {
                     let notice = if is_evicted {
                         NodeNotice::Evicting(name.clone())
@@ -127,16 +131,16 @@ pub async fn perform(context: Context<'_>, client: &Client, wanted: &Drain) -> R
                         context.tell(Notice::from(notice).into());
                     }
                 }
+                first.unwrap_or_default()
             }
-            // The round has reported its wait.
-            DrainState::Unreachable(_) => {}
+            DrainState::Unreachable(cause) => cause,
             DrainState::Uncordoned => return Err(uncordoned(&wanted.node)),
             DrainState::Drained(warnings) => {
                 warnings.into_iter().for_each(|warning| context.tell(Event::warning(warning)));
                 return Ok(());
             }
-        }
-        poll.pause(Deadline::after(wanted.limit)).await;
+        };
+        patience.pause(&cause, &cause).await;
     }
 }
 

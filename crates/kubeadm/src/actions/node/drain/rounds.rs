@@ -183,7 +183,9 @@ pub(super) fn timed_out(wanted: &Drain, caller: DrainCaller, left: &[RemainingPo
         DrainCaller::Command if wanted.reason == Some(TEMPORARY) => {
             "if they only need more time, set a longer --timeout".into()
         }
-        DrainCaller::Command => format!("to cancel the drain: kubectl uncordon {}", wanted.node),
+        DrainCaller::Command => {
+            format!("to give up, uncordon the node if it is still cordoned: kubectl uncordon {}", wanted.node)
+        }
     };
     ChangeError::Refused {
         reason: format!("timed out while draining node {}; these Pods are still there: {pods}", wanted.node),
