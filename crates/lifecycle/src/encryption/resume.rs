@@ -7,7 +7,7 @@ use cluster::artifacts::layout::API_SERVER_MANIFEST;
 use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload_certs::KUBEADM_CERTS;
 use cluster::etcd::KeyName;
-use cluster::kube::Deadline;
+use cluster::kube::{Deadline, Wait};
 use host::files::FileSpec;
 use host::{Diagnostic, Secret};
 use kubeadm::actions::components::disruption::{Disruption, Outage};
@@ -301,10 +301,8 @@ async fn wait_until_loaded(site: &Site<'_>, plan: &Plan) -> Result<(), Encryptio
             return Err(EncryptionError::NotLoaded { node, path, limit: site.limit, seen });
         }
         if !std::mem::replace(&mut has_waited, true) {
-            site.context.say(format!(
-                "Waiting for the API server of {}, which reads the keys once a minute.",
-                site.node
-            ));
+            let awaited = format!("the API server of {}, which reads the keys once a minute", site.node);
+            site.context.tell(Event::Waiting(Wait { awaited, cause: seen, left: site.limit }));
         }
         sleep(SERVER_POLL_INTERVAL).await;
     }
