@@ -91,7 +91,7 @@ mod tests {
             attempt: 0,
             image: String::new(),
             state,
-            created: at(second).into(),
+            created: at(second).try_into().unwrap(),
         };
         let containers = [
             container("kube-controller-manager", ContainerState::Exited, 1),
