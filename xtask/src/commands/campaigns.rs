@@ -23,7 +23,6 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("whole-clusters", whole_clusters::FLAGS, whole_clusters::run)
         .about("the time to create, upgrade, change and restore five nodes, beside kubeadm or a floor, while a client writes")
         .takes("[create | upgrade | flag | encryption | patch | plan | apply | plan-worker-off | apply-worker-off | rotate-key | rotate-ca | add-node | remove-node | restore]...")
-        .time("80 min")
         .results("Whole clusters")
         .example("create upgrade --pairs 1 --without-kubeadm"),
     Command::campaign("upgrade-faults", upgrade_faults::FLAGS, upgrade_faults::run)
