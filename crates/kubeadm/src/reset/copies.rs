@@ -243,14 +243,21 @@ fn of_etcd(host: &dyn Observe, leaving: &Leaving<'_>) -> Result<Vec<PathBuf>, Ho
     Ok(found)
 }
 
-/// The directory of the argument `wal-dir`, if it has a log. etcd has then created it, and has written each Secret to it.
-fn separate_log(host: &dyn Observe) -> Result<Option<PathBuf>, HostError> {
+/// The log in the directory of the argument `wal-dir`, which has each Secret. The directory goes too if it has nothing else.
+fn separate_log(host: &dyn Observe) -> Result<Vec<PathBuf>, HostError> {
     let Some(directory) = Manifest::read(host, Component::Etcd)?.and_then(|etcd| etcd.file("wal-dir")) else {
-        return Ok(None);
+        return Ok(Vec::new());
     };
-    let has_log =
-        entries(host, &directory)?.iter().any(|path| path.extension().is_some_and(|it| it == "wal"));
-    Ok(has_log.then_some(directory))
+    // etcd numbers its files in hexadecimal.
+    let is_of_etcd = |path: &PathBuf| {
+        let name = path.file_name().and_then(|name| name.to_str()?.split_once('.'));
+        name.is_some_and(|(number, kind)| {
+            number.chars().all(|it| it.is_ascii_hexdigit() || it == '-')
+                && matches!(kind, "wal" | "wal.broken" | "tmp")
+        })
+    };
+    let (log, others): (Vec<_>, Vec<_>) = entries(host, &directory)?.into_iter().partition(is_of_etcd);
+    Ok(if others.is_empty() && !log.is_empty() { vec![directory] } else { log })
 }
 
 /// The files that fixes and reverts have replaced, if they have keys. Kubeconfigs of other clusters may still be needed.

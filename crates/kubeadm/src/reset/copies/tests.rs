@@ -180,5 +180,6 @@ fn a_separate_log_and_an_interrupted_first_start_go_with_the_data() {
         ("/var/lib/etcd/first-start/member/snap/db", false),
     ];
     check(&files, |machine, _| with_log_in("/fast/log", machine));
-    check(&[("/fast/mine", true)], |machine, _| with_log_in("/fast", machine));
+    let shared = [("/fast/0-0.wal", false), ("/fast/shop.wal", true), ("/fast/mine", true)];
+    check(&shared, |machine, _| with_log_in("/fast", machine));
 }
