@@ -18,7 +18,10 @@ const OF_OTHER_PROGRAMS: &[(&str, &str)] = &[
     ("any program, as an example", "flag"),
     ("container runtimes", "cgroup-manager exec-opt"),
     ("cp and mv", "backup"),
-    ("etcd", "advertise-client-urls listen-client-http-urls listen-client-urls quota-backend-bytes"),
+    (
+        "etcd",
+        "advertise-client-urls initial-cluster-state listen-client-http-urls listen-client-urls quota-backend-bytes",
+    ),
     ("firewall-cmd", "add-port"),
     ("flannel", "iface"),
     ("helm", "set username"),
