@@ -18,6 +18,7 @@ use super::facts::{EtcdData, ResetFacts};
 use super::{restore, warning};
 use crate::Context;
 use crate::actions::etcd::member_host::own_copies;
+use crate::actions::etcd::separate_log::SeparateLog;
 use crate::actions::etcd::{first_start, space};
 use crate::actions::host::former_copy;
 use crate::actions::host::kept_file::{KEPT_BY_FIXES, KEPT_BY_PHASES, KEPT_BY_REVERTS};
@@ -245,19 +246,12 @@ fn of_etcd(host: &dyn Observe, leaving: &Leaving<'_>) -> Result<Vec<PathBuf>, Ho
 
 /// The log in the directory of the argument `wal-dir`, which has each Secret. The directory goes too if it has nothing else.
 fn separate_log(host: &dyn Observe) -> Result<Vec<PathBuf>, HostError> {
-    let Some(directory) = Manifest::read(host, Component::Etcd)?.and_then(|etcd| etcd.file("wal-dir")) else {
+    let Some(log) = Manifest::read(host, Component::Etcd)?.as_ref().and_then(SeparateLog::of) else {
         return Ok(Vec::new());
     };
-    // etcd numbers its files in hexadecimal.
-    let is_of_etcd = |path: &PathBuf| {
-        let name = path.file_name().and_then(|name| name.to_str()?.split_once('.'));
-        name.is_some_and(|(number, kind)| {
-            number.chars().all(|it| it.is_ascii_hexdigit() || it == '-')
-                && matches!(kind, "wal" | "wal.broken" | "tmp")
-        })
-    };
-    let (log, others): (Vec<_>, Vec<_>) = entries(host, &directory)?.into_iter().partition(is_of_etcd);
-    Ok(if others.is_empty() && !log.is_empty() { vec![directory] } else { log })
+    let files = log.files(host)?;
+    let is_all = !files.is_empty() && files.len() == entries(host, log.directory())?.len();
+    Ok(if is_all { vec![log.directory().into()] } else { files })
 }
 
 /// The files that fixes and reverts have replaced, if they have keys. Kubeconfigs of other clusters may still be needed.

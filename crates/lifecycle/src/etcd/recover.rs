@@ -287,6 +287,7 @@ mod tests {
             peer_url: "https://10.0.0.1:2380".into(),
             client_url: "https://10.0.0.1:2379".into(),
             directory: "/var/lib/etcd".into(),
+            log: None,
             runner: Runner::Pod("etcd".into()),
             cri_socket: String::new(),
             cgroup_driver: None,

@@ -85,6 +85,7 @@ mod tests {
             peer_url: "https://192.0.2.1:2380".into(),
             client_url: "https://192.0.2.1:2379".into(),
             directory: "/var/lib/etcd".into(),
+            log: None,
             runner: Runner::Pod("etcd".into()),
             cri_socket: String::new(),
             cgroup_driver: None,

@@ -15,6 +15,7 @@ use tokio::time::sleep;
 
 use super::founding::{MemberArguments, found_no_cluster};
 use super::member_host::{DATA, stored_members};
+use super::separate_log::SeparateLog;
 use crate::actions::act::Executor;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::disruption::Disruption;
@@ -56,7 +57,7 @@ pub(super) async fn perform(
         return Ok(());
     }
     let started = match trial::program(Component::Etcd.name(), manifest.pod()) {
-        Some(mut program) if manifest.argument("wal-dir").is_none() => {
+        Some(mut program) if SeparateLog::of(&manifest).is_none() => {
             program.command.push(format!("--data-dir={}", staging.display()));
             (program.sees, program.changes) = (vec![wanted.certificates.clone()], vec![directory.clone()]);
             start(host, api, wanted, &program, &staging).await?

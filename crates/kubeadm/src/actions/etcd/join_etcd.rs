@@ -23,6 +23,7 @@ use super::turn::{Purpose, Turn};
 use crate::actions::components::disruption::Disruption;
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::member_host::{DATA, move_aside};
+use crate::actions::etcd::separate_log::SeparateLog;
 use crate::actions::host::etcd_user::RunAs;
 use crate::actions::host::files::{self, FileContent};
 use crate::context::event::Notice;
@@ -197,7 +198,8 @@ async fn keep_own_data(
     host.remove_file(&wanted.manifests.join("etcd.yaml"))?;
     let failed = |source| ChangeError::Runtime { context: "cannot stop the old etcd member".into(), source };
     disruption.end_pods(&runtime(&wanted.cri_socket).await?, &[Component::Etcd]).await.map_err(failed)?;
-    if let Some(former) = move_aside(host, directory, context.clock.now())? {
+    let log = SeparateLog::planned(&wanted.etcd);
+    if let Some(former) = move_aside(host, directory, log.as_ref(), context.clock.now())? {
         context.tell(Notice::from(EtcdNotice::MovedAside(former)).into());
     }
     Ok(false)

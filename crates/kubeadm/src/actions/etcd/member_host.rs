@@ -17,6 +17,7 @@ use host::{FileKind, Host, HostError, Observe};
 use jiff::Timestamp;
 
 use super::member_service::MemberService;
+use super::separate_log::SeparateLog;
 use crate::Context;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::{health, stopping};
@@ -53,6 +54,7 @@ pub struct EtcdMemberHost {
     pub peer_url: String,
     pub client_url: String,
     pub directory: PathBuf,
+    pub log: Option<SeparateLog>,
     pub runner: Runner,
     pub cri_socket: String,
     /// The cgroup driver to use if the container runtime does not report one.
@@ -81,6 +83,7 @@ impl EtcdMemberHost {
             peer_url: argument("initial-advertise-peer-urls")?,
             client_url: manifest.argument("advertise-client-urls")?.split(',').next()?.into(),
             directory: manifest.file("data-dir")?,
+            log: SeparateLog::of(manifest),
             runner,
             cri_socket: settings.cri_socket(host),
             cgroup_driver: settings.cgroup_driver,
@@ -112,6 +115,7 @@ impl EtcdMemberHost {
             peer_url: peer_url(&config.local_api_endpoint),
             client_url: client_url(&config.local_api_endpoint),
             directory: PathBuf::from(&etcd.data_dir),
+            log: SeparateLog::planned(etcd),
             runner: Runner::Pod(etcd_image(&config.cluster)),
             cri_socket: KubeletSettings::observe(host).cri_socket(host),
             cgroup_driver: kubelet["cgroupDriver"].as_str().and_then(CgroupDriver::of),
@@ -141,7 +145,7 @@ impl EtcdMemberHost {
 
     /// Moves the data aside, and returns its new directory. Does nothing if there is no data.
     pub fn move_aside(&self, host: &dyn Host, now: Timestamp) -> Result<Option<PathBuf>, HostError> {
-        move_aside(host, &self.directory, now)
+        move_aside(host, &self.directory, self.log.as_ref(), now)
     }
 
     /// What the member's database holds, if it can be read.
@@ -161,7 +165,11 @@ impl EtcdMemberHost {
         if let Some(info) = host.info(&self.directory)?.filter(|info| (info.uid, info.gid) != (0, 0)) {
             give(host, data, info.uid, info.gid)?;
         }
-        host.rename(data, &self.data())
+        host.rename(data, &self.data())?;
+        match &self.log {
+            Some(log) if !log.is_default(host, &self.data())? => log.take_from(host, &self.data()),
+            _ => Ok(()),
+        }
     }
 
     /// The exit status of the member's newest container; `None` unless that was started and has exited.
@@ -242,13 +250,19 @@ pub(crate) fn database_in(directory: &Path) -> PathBuf {
     directory.join(DATA).join(DATABASE)
 }
 
-/// Moves the data of a data directory aside, and returns its new directory. Does nothing if there is no data.
+/// Moves the data of a data directory aside with its log, and returns its new directory. Does nothing if there is no data.
 pub(crate) fn move_aside(
     host: &dyn Host,
     directory: &Path,
+    log: Option<&SeparateLog>,
     now: Timestamp,
 ) -> Result<Option<PathBuf>, HostError> {
     let data = directory.join(DATA);
+    let log = match log {
+        Some(log) if !log.is_default(host, &data)? => Some(log),
+        _ => None,
+    };
+    log.into_iter().try_for_each(|log| log.copy_into(host, &data))?;
     if host.info(&data)?.is_none() {
         return Ok(None);
     }
@@ -262,6 +276,7 @@ pub(crate) fn move_aside(
     }
     host.create_directories(&former, 0o700)?;
     host.rename(&data, &former.join(DATA))?;
+    log.into_iter().try_for_each(|log| log.remove(host))?;
     Ok(Some(former))
 }
 
@@ -327,8 +342,8 @@ mod tests {
             .file("/var/lib/etcd-before-20260101T000000Z/member/old", "");
         let host = Overlay::over(&machine);
         let now = "2026-01-01T00:00:00Z".parse().unwrap();
-        let former = move_aside(&host, Path::new("/var/lib/etcd"), now).unwrap();
+        let former = move_aside(&host, Path::new("/var/lib/etcd"), None, now).unwrap();
         assert_eq!(former, Some("/var/lib/etcd-before-20260101T000000Z-2".into()));
-        assert_eq!(move_aside(&host, Path::new("/var/lib/etcd"), now).unwrap(), None);
+        assert_eq!(move_aside(&host, Path::new("/var/lib/etcd"), None, now).unwrap(), None);
     }
 }

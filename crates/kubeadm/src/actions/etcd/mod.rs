@@ -14,7 +14,7 @@ pub mod join_etcd;
 pub(crate) mod leadership;
 pub mod member_host;
 pub mod member_service;
-
+pub mod separate_log;
 pub mod space;
 pub mod take;
 pub(crate) mod turn;

@@ -15,6 +15,7 @@ use cluster::etcd::snapshot::{self, Protections, Source};
 use host::{HostError, Observe, Secret};
 use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::{EtcdMemberHost, Runner};
+use kubeadm::actions::etcd::separate_log::SeparateLog;
 use kubeadm::actions::kubelet::fields::with_fields;
 use kubeadm::config::load;
 use kubeadm::observed::{api_servers, restored};
@@ -67,6 +68,7 @@ impl<'a> EmptyHostPlan<'a> {
         if let Some(member) = &mut member {
             if let Some(etcd) = backup.manifest(Component::Etcd) {
                 member.directory = etcd.file("data-dir").unwrap_or_else(|| member.directory.clone());
+                member.log = SeparateLog::of(&etcd);
                 member.runner = Runner::Pod(etcd.image().map_or_else(|| member.image(), String::from));
             }
             belongs::readable(backup.database.storage_version.as_deref(), &member.image())?;

@@ -200,7 +200,8 @@ fn place(context: Context<'_>, site: &EtcdMemberHost, stage: &Path) -> Result<Op
     let former = site.move_aside(host, context.clock.now())?;
     if let Err(e) = site.move_in(host, &data) {
         if let Some(former) = former {
-            host.rename(&former.join(DATA), &site.data())?;
+            host.remove_tree(&site.data(), KeepTop::Remove)?;
+            site.move_in(host, &former.join(DATA))?;
             host.remove_tree(&former, KeepTop::Remove)?;
         }
         return Err(e.into());
