@@ -35,8 +35,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("quorum --keep"),
     Command::campaign("release-check", release_check::FLAGS, release_check::run)
         .about("the tests that a release must pass; a stopped run resumes")
-        .time("at most 150 min")
-        .takes("[in-use | in-use-three | in-use-file | cloud-images | guide-backup | takeover | downloads | installation]...")
+        .takes("[in-use | in-use-three | in-use-file | cloud-images | guide-backup | takeover | life | harmful-values | random-lives | downloads | installation]...")
         .example("--program target/packages/stage/kubewright"),
     Command::campaign("random-lives", random_lives::FLAGS, random_lives::run)
         .about("clusters live through random operations, edits and faults, and a model checks them after each step")

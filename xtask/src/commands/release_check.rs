@@ -15,13 +15,16 @@ use crate::error::Error;
 pub const FLAGS: &[Flag] = &[BUILD];
 
 /// The name of each part, and its arguments for `cargo xtask campaign`. `FILE` stands for the tested program.
-const PARTS: [(&str, &str); 8] = [
+const PARTS: [(&str, &str); 11] = [
     ("in-use", "scenarios in-use --program FILE"),
     ("in-use-three", "scenarios in-use-three --program FILE"),
     ("in-use-file", "scenarios in-use-file --program FILE"),
     ("cloud-images", "scenarios cloud-images --program FILE"),
     ("guide-backup", "scenarios guide-backup --program FILE"),
     ("takeover", "scenarios takeover --program FILE"),
+    ("life", "scenarios life --program FILE"),
+    ("harmful-values", "scenarios harmful-values --program FILE"),
+    ("random-lives", "random-lives single three --program FILE"),
     ("downloads", "downloads --program FILE"),
     ("installation", "installation debian-12"),
 ];
