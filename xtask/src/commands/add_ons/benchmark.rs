@@ -9,7 +9,7 @@ use crate::commands::bench::statistics::{Ratio, Summary};
 use crate::documents::results::MISSED;
 use crate::error::Error;
 
-const RATIO_TARGET: f64 = 1.5;
+const RATIO_TARGET: f64 = 1.2;
 const MEMORY_TARGET_MIB: f64 = 512.0;
 /// The name of each case, the script that prepares it, and the check of what its plan prints.
 const CASES: [[&str; 3]; 2] = [
@@ -71,8 +71,8 @@ mod tests {
 
     #[test]
     fn a_row_marks_a_missed_target_and_needs_both_peaks() {
-        let row = render(&[(2.0, 3.0)], "1024\n1048576\n");
-        assert_eq!(row.unwrap(), "2.0 | 3.0 | 1.50, met | 1 and 1024, **missed**");
+        let row = render(&[(2.0, 2.4)], "1024\n1048576\n");
+        assert_eq!(row.unwrap(), "2.0 | 2.4 | 1.20, met | 1 and 1024, **missed**");
         assert_eq!(render(&[(2.0, 3.0)], "1024\n\n"), None);
     }
 }
