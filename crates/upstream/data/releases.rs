@@ -10,7 +10,7 @@ pub const RELEASES: &[Facts] = &[
 ];
 /// [`NEWEST`] as a literal, for `concat!`.
 #[macro_export]
-macro_rules! newest { () => { "v1.37.3" } }
+macro_rules! newest { () => { "v1.37.4" } }
 /// The version of the newest release that is no candidate.
 pub const NEWEST: &str = newest!();
 /// The version of the release before it.

@@ -91,7 +91,7 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("multi-version-upgrade", cluster_file::multi_version_upgrade::FLAGS, cluster_file::multi_version_upgrade::run)
         .about("`cluster apply` upgrades over several minor versions while a client writes")
         .time("30 min")
-        .example("--releases v1.36.8,v1.37.3"),
+        .example("--releases v1.36.8,v1.37.4"),
     Command::campaign("add-ons", add_ons::FLAGS, add_ons::run)
         .about("real charts and manifests give the same objects as with Helm and kubectl; the time and memory of their plan")
         .results("Add-ons")
