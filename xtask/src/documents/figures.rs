@@ -7,24 +7,29 @@ use super::{Generated, in_tree, read};
 use crate::error::Error;
 
 const README: &str = "README.md";
-/// The README's table: the campaign, the row of its report, the README's name for it, and the unit.
-const HEADLINES: [[&str; 4]; 5] = [
-    ["upgrade-times", "`upgrade apply`, to exit", "`upgrade apply`", "s"],
+const FIVE_NODES: &str = "3 control-plane nodes, 2 workers";
+const THREE_NODES: &str = "1 control-plane node, 2 workers";
+/// The README's table: the campaign, the row of its report, the README's name for it, its nodes, and the unit.
+const HEADLINES: [[&str; 5]; 7] = [
+    ["whole-clusters", "create, on prepared hosts", "create a cluster", FIVE_NODES, "s"],
+    ["whole-clusters", "upgrade to the next minor version", "upgrade a cluster", FIVE_NODES, "s"],
+    ["upgrade-times", "`upgrade apply`, to exit", "`upgrade apply`", THREE_NODES, "s"],
     [
         "upgrade-times",
         "longest time without an acknowledged write",
-        "longest time without a successful write during an upgrade",
+        "longest time without a write during an upgrade",
+        THREE_NODES,
         "s",
     ],
-    ["bench", "`join --control-plane`, to exit (s)", "`join --control-plane`", "s"],
-    ["bench", "`init`, to exit (s)", "`init`", "s"],
-    ["bench", "peak memory, `init` (MiB)", "peak memory of `init`", "MiB"],
+    ["bench", "`join --control-plane`, to exit (s)", "`join --control-plane`", "a second node", "s"],
+    ["bench", "`init`, to exit (s)", "`init`", "one node", "s"],
+    ["bench", "peak memory, `init` (MiB)", "peak memory of `init`", "one node", "MiB"],
 ];
 
 /// The README with the figures of this results page. The text around the table is written by hand.
 pub fn generate(results: &str) -> Result<Generated, Error> {
-    let mut text = "| | kubeadm | Kubewright |\n|---|---|---|\n".to_owned();
-    for [campaign, row, name, unit] in HEADLINES {
+    let mut text = "| | measured on | kubeadm | Kubewright |\n|---|---|---|---|\n".to_owned();
+    for [campaign, row, name, nodes, unit] in HEADLINES {
         let figure = |column| {
             find(results, campaign).and_then(|block| number(block, row, column)).ok_or_else(|| {
                 Error::Scenario {
@@ -34,7 +39,7 @@ pub fn generate(results: &str) -> Result<Generated, Error> {
             })
         };
         let (theirs, ours) = (figure("kubeadm")?, figure("Kubewright")?);
-        let _ = writeln!(text, "| {name} | {theirs:.1} {unit} | {ours:.1} {unit} |");
+        let _ = writeln!(text, "| {name} | {nodes} | {theirs:.1} {unit} | {ours:.1} {unit} |");
     }
     let block = Block { name: "figures".into(), text };
     Ok(Generated { path: README.into(), text: update(&read(&in_tree(README))?, &block) })
