@@ -19,6 +19,7 @@ use super::{cgroups, ipvs, restore, rules, unmount, warning, windows};
 use crate::actions::components::disruption::Disruption;
 use crate::actions::etcd::disk;
 use crate::actions::etcd::founding::found_no_cluster;
+use crate::actions::etcd::separate_log;
 use crate::actions::host::system_users;
 use crate::actions::kubelet::{self, service};
 use crate::actions::node::sandboxes::{self, Needed, SandboxError};
@@ -102,6 +103,7 @@ impl Interpreter for Cleaner<'_> {
             ResetChange::RemovePods { cri_socket } => {
                 self.remove_pods(cri_socket).await;
                 self.remove_recreated_etcd_data();
+                self.remove_separate_log();
             }
             ResetChange::Empty { directory, only } => {
                 let failure = self.empty(directory, *only).err();
@@ -321,6 +323,13 @@ impl Cleaner<'_> {
                 self.warn_of(OWN, &format!("Failed to delete new data of etcd in {directory:?}"), failure);
             }
         }
+    }
+
+    /// DIFFERS: kubeadm leaves a log outside the data directory, which has every Secret.
+    fn remove_separate_log(&mut self) {
+        let failure = separate_log::remove_if_orphaned(self.context.host).err();
+        let cause = failure.map(|e| Diagnostic::of(&e).one_line());
+        self.warn_of(OWN, "Failed to delete the write-ahead log of etcd", cause);
     }
 
     fn stop_kubelet(&mut self, host: &dyn Host) {

@@ -8,7 +8,6 @@ use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{
     ADMIN_KUBECONFIG, CERTIFICATES_DIR, ETCD_DATA_DIR, KUBERNETES_DIR, SUPER_ADMIN_KUBECONFIG,
 };
-use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload_certs::ENCRYPTION_FILE;
 use host::{FileKind, HostError, Observe, Secret};
 use jiff::Timestamp;
@@ -18,14 +17,12 @@ use super::facts::{EtcdData, ResetFacts};
 use super::{restore, warning};
 use crate::Context;
 use crate::actions::etcd::member_host::own_copies;
-use crate::actions::etcd::separate_log::SeparateLog;
 use crate::actions::etcd::{first_start, space};
 use crate::actions::host::former_copy;
 use crate::actions::host::kept_file::{KEPT_BY_FIXES, KEPT_BY_PHASES, KEPT_BY_REVERTS};
 use crate::certs::copies::in_homes;
 use crate::notes::{Note, NoteError};
 use crate::observed::encryption::{FORMER_KEYS, KEY_NAME_PREFIX, Provider, key_files, providers_by_resource};
-use crate::observed::manifest::Manifest;
 use crate::observed::this_node;
 use crate::plan::Fold;
 use crate::situation::{Feature, names};
@@ -218,7 +215,7 @@ fn directories_of_user(context: Context<'_>) -> Result<Vec<PathBuf>, HostError> 
     Ok(used)
 }
 
-/// What restores, recoveries and rejoins have set aside, and what else etcd has beside its data. A worker node may have had a member earlier.
+/// What restores, recoveries and rejoins have set aside, and an interrupted first start. A worker node may have had a member earlier.
 fn of_etcd(host: &dyn Observe, leaving: &Leaving<'_>) -> Result<Vec<PathBuf>, HostError> {
     let data = &leaving.facts.etcd_data;
     let configured =
@@ -236,22 +233,9 @@ fn of_etcd(host: &dyn Observe, leaving: &Leaving<'_>) -> Result<Vec<PathBuf>, Ho
         let first_start = directory.join(first_start::STAGING);
         found.extend(host.info(&first_start)?.map(|_| first_start));
     }
-    if data.directory().is_some() && !leaving.has_earlier_data {
-        found.extend(separate_log(host)?);
-    }
     found.sort();
     found.dedup();
     Ok(found)
-}
-
-/// The log in the directory of the argument `wal-dir`, which has each Secret. The directory goes too if it has nothing else.
-fn separate_log(host: &dyn Observe) -> Result<Vec<PathBuf>, HostError> {
-    let Some(log) = Manifest::read(host, Component::Etcd)?.as_ref().and_then(SeparateLog::of) else {
-        return Ok(Vec::new());
-    };
-    let files = log.files(host)?;
-    let is_all = !files.is_empty() && files.len() == entries(host, log.directory())?.len();
-    Ok(if is_all { vec![log.directory().into()] } else { files })
 }
 
 /// The files that fixes and reverts have replaced, if they have keys. Kubeconfigs of other clusters may still be needed.

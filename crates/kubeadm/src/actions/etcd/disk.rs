@@ -3,6 +3,7 @@
 //! The first member would found an empty cluster in the mount point, and the kubelets would then delete their Pods. Changing the
 //! member's arguments would restart it ([`super::founding`]), and this does not.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use cluster::artifacts::layout::KUBELET_DIR;
@@ -12,6 +13,7 @@ use host::service::ServiceManager;
 use host::{Host, HostError, Observe};
 
 use super::member_host::EtcdMemberHost;
+use super::separate_log::SeparateLog;
 use super::space::{existing, is_mounted, own_disk};
 use crate::actions::unit::{DIRECTORY, Unit};
 use crate::{Context, Difference};
@@ -20,7 +22,7 @@ fn drop_in() -> PathBuf {
     Path::new(DIRECTORY).join("kubelet.service.d/kubewright-etcd-disk.conf")
 }
 
-/// Makes the kubelet's service require the file system of etcd's data, unless the kubelet's own files are on it.
+/// Makes the kubelet's service require the file systems of etcd's data and log, except the one with the kubelet's own files.
 pub(crate) fn require_at_boot(context: Context<'_>) -> Result<(), HostError> {
     let host = context.host;
     if !context.does(Difference::WaitsForEtcdDisk) || host.service_manager() != Some(ServiceManager::Systemd)
@@ -29,10 +31,15 @@ pub(crate) fn require_at_boot(context: Context<'_>) -> Result<(), HostError> {
     }
     let Some(member) = EtcdMemberHost::observe(host)? else { return Ok(()) };
     let kubelet = existing(host, KUBELET_DIR.as_ref())?;
-    let Some(disk) = own_disk(host, &member.directory)?.filter(|disk| !kubelet.starts_with(disk)) else {
+    let mut disks = BTreeSet::new();
+    for directory in member.log.iter().map(SeparateLog::directory).chain([member.directory.as_path()]) {
+        disks.extend(own_disk(host, directory)?.filter(|disk| !kubelet.starts_with(disk)));
+    }
+    if disks.is_empty() {
         return release(host);
-    };
-    let (path, text) = (drop_in(), Unit::drop_in().mounted(&disk).text());
+    }
+    let (path, text) =
+        (drop_in(), disks.iter().fold(Unit::drop_in(), |unit, disk| unit.mounted(disk)).text());
     if host.read(&path)?.as_deref() != Some(text.as_bytes()) {
         host.create_directories(path.parent().unwrap_or(&path), 0o755)?;
         host.write_file(&FileSpec::new(&path, 0o644, text.as_bytes()))?;
@@ -41,13 +48,15 @@ pub(crate) fn require_at_boot(context: Context<'_>) -> Result<(), HostError> {
     Ok(())
 }
 
-/// The mount point that the kubelet waits for, if nothing is mounted there.
+/// A mount point that the kubelet waits for, and where nothing is mounted.
 pub fn unmounted(host: &dyn Observe) -> Result<Option<PathBuf>, HostError> {
     let text = host.read_text(&drop_in())?.unwrap_or_default();
-    let Some(disk) = text.lines().find_map(|line| line.strip_prefix("RequiresMountsFor=")) else {
-        return Ok(None);
-    };
-    Ok((!is_mounted(host, disk.as_ref())?).then(|| disk.into()))
+    for disk in text.lines().filter_map(|line| line.strip_prefix("RequiresMountsFor=")) {
+        if !is_mounted(host, disk.as_ref())? {
+            return Ok(Some(disk.into()));
+        }
+    }
+    Ok(None)
 }
 
 /// What to do about a disk that is not mounted.

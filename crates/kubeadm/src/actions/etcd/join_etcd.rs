@@ -28,6 +28,7 @@ use crate::actions::host::etcd_user::RunAs;
 use crate::actions::host::files::{self, FileContent};
 use crate::context::event::Notice;
 use crate::context::event::etcd::EtcdNotice;
+use crate::observed::manifest::Manifest;
 use crate::observed::stacked_etcd;
 use crate::{Context, Reporter};
 
@@ -195,10 +196,12 @@ async fn keep_own_data(
     if members.iter().any(|member| is_at(member, &peer_url(&wanted.local))) {
         return Ok(true);
     }
+    // Only the manifest knows where a patch has mounted the log.
+    let log = Manifest::read(host, Component::Etcd)?
+        .map_or_else(|| SeparateLog::planned(&wanted.etcd), |etcd| SeparateLog::of(&etcd));
     host.remove_file(&wanted.manifests.join("etcd.yaml"))?;
     let failed = |source| ChangeError::Runtime { context: "cannot stop the old etcd member".into(), source };
     disruption.end_pods(&runtime(&wanted.cri_socket).await?, &[Component::Etcd]).await.map_err(failed)?;
-    let log = SeparateLog::planned(&wanted.etcd);
     if let Some(former) = move_aside(host, directory, log.as_ref(), context.clock.now())? {
         context.tell(Notice::from(EtcdNotice::MovedAside(former)).into());
     }

@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 
 use cluster::api::internal::LocalEtcd;
 use cluster::artifacts::arguments;
+use cluster::artifacts::static_pod::Component;
 use host::files::FileSpec;
 use host::{Host, HostError, Observe, Secret};
 
+use super::member_host::DATA;
 use crate::observed::manifest::Manifest;
 
 const ARGUMENT: &str = "wal-dir";
@@ -32,13 +34,14 @@ impl SeparateLog {
     }
 
     /// The log's directory.
-    pub fn directory(&self) -> &Path {
+    pub(super) fn directory(&self) -> &Path {
         &self.0
     }
 
-    /// The log's files. Those of others in its directory are left out.
-    pub(crate) fn files(&self, host: &dyn Observe) -> Result<Vec<PathBuf>, HostError> {
-        files_in(host, &self.0)
+    /// The bytes that the log needs beside the database, once that is moved aside.
+    pub fn size(&self, host: &dyn Observe) -> Result<u64, HostError> {
+        let size = |file: &PathBuf| Ok(host.info(file)?.map_or(0, |info| info.size));
+        segments(host, &self.0)?.iter().map(size).sum()
     }
 
     /// Whether the argument only names the default directory in `data`.
@@ -66,6 +69,25 @@ impl SeparateLog {
     }
 }
 
+/// Removes the log of this node's member if its database is gone. The directory goes too if it has nothing else.
+pub(crate) fn remove_if_orphaned(host: &dyn Host) -> Result<(), HostError> {
+    let Some(etcd) = Manifest::read(host, Component::Etcd)? else { return Ok(()) };
+    let Some((log, data)) = SeparateLog::of(&etcd).zip(etcd.file("data-dir")) else { return Ok(()) };
+    if host.info(&data.join(DATA))?.is_some() {
+        return Ok(());
+    }
+    log.remove(host)?;
+    host.remove_if_empty(&log.0)
+}
+
+/// The files that have the log's entries. The others are reserved space, or damaged.
+fn segments(host: &dyn Observe, directory: &Path) -> Result<Vec<PathBuf>, HostError> {
+    let mut files = files_in(host, directory)?;
+    files.retain(|file| file.extension().is_some_and(|it| it == "wal"));
+    Ok(files)
+}
+
+/// The files of etcd in the directory of a log.
 fn files_in(host: &dyn Observe, directory: &Path) -> Result<Vec<PathBuf>, HostError> {
     // etcd numbers its files in hexadecimal.
     let is_of_etcd = |(number, kind): (&str, &str)| {
@@ -83,9 +105,7 @@ fn remove(host: &dyn Host, directory: &Path) -> Result<(), HostError> {
 
 /// Replaces the log in `to` by a copy of the one in `from`, with its owner. Does nothing if `from` has none.
 fn replace(host: &dyn Host, from: &Path, to: &Path) -> Result<(), HostError> {
-    let mut files = files_in(host, from)?;
-    // A temporary file is only reserved space.
-    files.retain(|file| file.extension().is_some_and(|it| it == "wal"));
+    let files = segments(host, from)?;
     let Some(owner) = files.first().map(|file| host.info(file)).transpose()?.flatten() else { return Ok(()) };
     if host.info(to)?.is_none() {
         host.create_directories(to, 0o700)?;

@@ -170,7 +170,9 @@ fn a_separate_log_and_an_interrupted_first_start_go_with_the_data() {
         let volumes =
             "[{name: etcd-data, hostPath: {path: /var/lib/etcd}}, {name: fast, hostPath: {path: /fast}}]";
         let mounts = "[{name: fast, mountPath: /fast}]";
-        let etcd = format!("{{name: etcd, command: [etcd, --wal-dir={directory}], volumeMounts: {mounts}}}");
+        let etcd = format!(
+            "{{name: etcd, command: [etcd, --data-dir=/var/lib/etcd, --wal-dir={directory}], volumeMounts: {mounts}}}"
+        );
         let manifest = format!("spec: {{containers: [{etcd}], volumes: {volumes}}}");
         machine.file("/etc/kubernetes/manifests/etcd.yaml", &manifest);
     };

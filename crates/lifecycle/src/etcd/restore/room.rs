@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use host::{Diagnostic, Observe};
+use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::actions::etcd::space::{self, SpaceError};
 
 use super::uploaded;
@@ -16,7 +17,14 @@ pub(super) fn require_for_rebuild(
     database_size: u64,
     is_encrypted: bool,
 ) -> Result<(), SpaceError> {
-    space::require(host, data, for_rebuild(database_size, is_encrypted), Some(data))
+    require_for_replacement(host, data, for_rebuild(database_size, is_encrypted))
+}
+
+/// The member's former data stays, and a log from another directory is copied to it.
+fn require_for_replacement(host: &dyn Observe, data: &Path, bytes: u64) -> Result<(), SpaceError> {
+    let log = EtcdMemberHost::observe_any(host)?.and_then(|member| member.log);
+    let log_size = log.map_or(Ok(0), |log| log.size(host))?;
+    space::require(host, data, bytes.saturating_add(log_size), Some(data))
 }
 
 /// Checks the room of a host to which `cluster restore` uploads a backup. `member` has the data directory and the size of the
@@ -41,7 +49,7 @@ pub(crate) fn require_for_joining(
     data: &Path,
     database_size: u64,
 ) -> Result<(), SpaceError> {
-    space::require(host, data, database_size, Some(data))
+    require_for_replacement(host, data, database_size)
 }
 
 /// The warning if `bytes` more beside the data directory cross a threshold of the kubelet. A restore matters more, and is not refused.
