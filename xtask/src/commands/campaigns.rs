@@ -22,6 +22,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("--from v1.36.8 --pairs 1"),
     Command::campaign("whole-clusters", whole_clusters::FLAGS, whole_clusters::run)
         .about("the time to create, upgrade, change and restore five nodes, beside kubeadm or a floor, while a client writes")
+        .time("90 min")
         .takes("[create | upgrade | flag | encryption | patch | plan | apply | plan-worker-off | apply-worker-off | rotate-key | rotate-ca | add-node | remove-node | restore]...")
         .results("Whole clusters")
         .example("create upgrade --pairs 1 --without-kubeadm"),
