@@ -43,11 +43,11 @@ struct Work {
 }
 
 impl HostLines {
-    /// Starts the clock.
-    pub fn begin<'a>(hosts: impl Iterator<Item = &'a str>) -> Self {
+    /// The lines of a run that has started at `begin`.
+    pub fn new<'a>(begin: Instant, hosts: impl Iterator<Item = &'a str>) -> Self {
         let width = hosts.map(str::len).max().unwrap_or_default();
         let is_log = !stdout().is_terminal() || !has_status();
-        Self { begin: Instant::now(), width, is_log, write: print, state: Mutex::default() }
+        Self { begin, width, is_log, write: print, state: Mutex::default() }
     }
 
     /// Records that a host has begun an action.
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     fn lines() -> HostLines {
-        HostLines { is_log: true, write: |_| {}, ..HostLines::begin(["cp1", "w1"].into_iter()) }
+        HostLines { is_log: true, write: |_| {}, ..HostLines::new(Instant::now(), ["cp1", "w1"].into_iter()) }
     }
 
     #[test]

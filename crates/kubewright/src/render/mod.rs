@@ -33,7 +33,7 @@ use std::time::Instant;
 use output::print_as_is;
 pub use output::{lost, prepare_for_secret, print, print_error};
 pub use progress::Progress;
-pub use ticks::{with_ticks, without_silences};
+pub use ticks::{run_begin, with_ticks, without_silences};
 use waits::Waits;
 
 use kubeadm::context::event::{Event, Notice};

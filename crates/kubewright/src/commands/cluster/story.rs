@@ -1,7 +1,6 @@
 //! Reports a run on many hosts, as lines of text or as JSON events.
 
 use std::ptr;
-use std::time::Instant;
 
 use fleet::FleetError;
 use fleet::file::ClusterFile;
@@ -19,7 +18,7 @@ use crate::render::{self, HostLines, JsonReporter, table};
 
 /// The output of a run, in one of the two formats.
 pub(super) enum Story {
-    Lines { lines: HostLines, begin: Instant, remaining: Remaining, schedules_backups: bool },
+    Lines { lines: HostLines, remaining: Remaining, schedules_backups: bool },
     Events { events: JsonReporter, remaining: Remaining },
 }
 
@@ -32,8 +31,7 @@ impl Story {
                 Self::Events { events: JsonReporter::new(&operation(command.invocation)), remaining }
             }
             Output::Text => Self::Lines {
-                lines: HostLines::begin(names),
-                begin: Instant::now(),
+                lines: HostLines::new(render::run_begin(), names),
                 remaining,
                 schedules_backups: file.backup.is_some(),
             },
@@ -115,10 +113,13 @@ impl Story {
     pub(super) fn end(&self, done: &[Step], all_is_well: &str) -> Value {
         let mut came_to = summary(done, &[]);
         let changed = !done.is_empty();
-        if let Self::Lines { begin, .. } = self
+        if let Self::Lines { .. } = self
             && changed
         {
-            render::print(&format!("\n{all_is_well}, after {} s.\n", begin.elapsed().as_secs()));
+            render::print(&format!(
+                "\n{all_is_well}, after {} s.\n",
+                render::run_begin().elapsed().as_secs()
+            ));
         }
         came_to["result"] = json!(if changed { "done" } else { "already-done" });
         came_to["changed"] = json!(changed);
