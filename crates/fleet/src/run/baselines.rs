@@ -10,7 +10,7 @@ use crate::observed::drift::Difference;
 use crate::plan::{Action, Step};
 use host::parallel::in_parallel;
 use lifecycle::drift::Edit;
-use lifecycle::drift::requests::{RecordBaseline, RecordRunStart};
+use lifecycle::drift::requests::{ListDrift, RecordBaseline, RecordRunStart};
 use std::collections::BTreeSet;
 
 impl<'a> Run<'a> {
@@ -62,6 +62,15 @@ impl Fleet<'_> {
     /// run.
     pub fn record_baselines(&self, edits: &[Edited]) -> Result<(), FleetError> {
         self.note_all(edits, |earlier| RecordBaseline { earlier })
+    }
+
+    /// Records the current state of each node that has no baseline, such as one that a restore has built.
+    pub(crate) fn record_missing_baselines(&self) -> Result<(), FleetError> {
+        let record = |node: &&Connection| match node.query(&ListDrift)? {
+            Some(_) => Ok(()),
+            None => node.query(&RecordBaseline { earlier: BTreeSet::new() }),
+        };
+        all(in_parallel(&Vec::from_iter(self.connections.values()), PARALLEL_QUERIES, record)).map(drop)
     }
 
     fn note_all<R: Served<Answer = ()>>(

@@ -208,6 +208,7 @@ impl<O: RestoreOperator> ClusterRestore<'_, O> {
         if file.backup.is_some() && twin_of.is_none() {
             unscheduled = operator.follow(&story, |on_event| hosts.take_over_backups(on_event));
         }
+        hosts.nodes.record_missing_baselines()?;
         hosts.end(twin_of)?;
 
         let hold = hosts.nodes.observe_workload_hold();
