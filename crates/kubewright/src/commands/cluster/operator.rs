@@ -36,6 +36,19 @@ const UNTRIED_FILES: &str = "One node gets the untried files first, and goes bac
 pub(super) struct Terminal<'a> {
     pub(super) command: &'a Command<'a>,
     pub(super) path: &'a Path,
+    /// Whether the command schedules remote backups after steps whose file has none, as a restore does.
+    pub(super) schedules_backups_later: bool,
+}
+
+impl Terminal<'_> {
+    /// Begins the output for the hosts of `file`.
+    pub(super) fn story(&self, file: &ClusterFile) -> Story {
+        let mut story = Story::begin(self.command, file);
+        if let Story::Lines { schedules_backups, .. } = &mut story {
+            *schedules_backups |= self.schedules_backups_later;
+        }
+        story
+    }
 }
 
 /// Returns the operation that brings hosts in line with the file at `path`.
@@ -44,7 +57,8 @@ pub(super) fn convergence<'a>(
     path: &'a Path,
     batches: Option<Batches>,
 ) -> Convergence<'a, Terminal<'a>> {
-    Convergence { context: command.context, path, batches, operator: Terminal { command, path } }
+    let operator = Terminal { command, path, schedules_backups_later: false };
+    Convergence { context: command.context, path, batches, operator }
 }
 
 /// Returns the editor of the fields that say which cluster the file at `path` describes.
@@ -111,7 +125,7 @@ impl Operator for Terminal<'_> {
     }
 
     fn show(&self, file: &ClusterFile, plan: &Plan, purpose: Purpose) -> Self::Story {
-        let story = Story::begin(self.command, file);
+        let story = self.story(file);
         story.planned(file, plan);
         (story, purpose)
     }

@@ -28,7 +28,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (path, mut file) = file(command)?;
     let gone = leave_out_gone(command, &mut file)?;
     let wish = wish(command, path.clone(), &gone, gives_up)?;
-    let restore = ClusterRestore { convergence: convergence(command, &path, None), gone: &gone };
+    let mut restore = ClusterRestore { convergence: convergence(command, &path, None), gone: &gone };
+    restore.convergence.operator.schedules_backups_later = file.backup.is_some();
     if !gives_up {
         let own_file = wish.copy.clone().filter(|_| wish.copy_digest.is_some());
         return report(command, (&file, &path), (&gone, own_file), restore.run(&file, wish)?);

@@ -58,7 +58,7 @@ impl<'a> RestoreOperator for Terminal<'a> {
     }
 
     fn begin(&self, file: &ClusterFile) -> Self::Story {
-        (Story::begin(self.command, file), Purpose::PartOfCommand)
+        (self.story(file), Purpose::PartOfCommand)
     }
 
     fn advise(error: Failure, advice: &str) -> Failure {
