@@ -30,7 +30,10 @@ pub(super) fn metrics(diagnosis: &Diagnosis, now: Timestamp) -> String {
         "The notes that `kubewright doctor` reports.",
         one((diagnosis.causes.len() - errors) as i64),
     );
-    metric("api_up", "Whether the API server responds.", one(found.cluster.is_ok().into()));
+    // Without a kubeconfig, as on a worker, no API server was asked.
+    if found.server.is_some() {
+        metric("api_up", "Whether the API server responds.", one(found.cluster.is_ok().into()));
+    }
     if let Ok(view) = &found.cluster {
         let ready = view
             .nodes
