@@ -172,7 +172,11 @@ impl Edit {
 
 impl fmt::Display for Edit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = |value: &Option<String>| value.clone().unwrap_or_else(|| "not there".into());
+        let text = |value: &Option<String>| match value.as_deref() {
+            None => "not there".to_owned(),
+            Some("") => "set without a value".to_owned(),
+            Some(value) => value.to_owned(),
+        };
         let place = &self.place;
         match (&self.field, &self.from, &self.to) {
             (Some(field), Some(from), Some(to)) if from == HIDDEN && to == HIDDEN => {

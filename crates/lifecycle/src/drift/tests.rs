@@ -85,6 +85,12 @@ fn a_change_is_told_by_its_field_and_both_values() {
     assert_eq!(told(&edits), expected);
 }
 
+#[test]
+fn a_setting_without_a_value_is_told_in_words() {
+    let edit = Edit { place: "/a".into(), field: Some("log".into()), from: None, to: Some(String::new()) };
+    assert_eq!(edit.to_string(), "/a: log is set without a value, was not there");
+}
+
 /// Returns a node with a baseline, on which some files have since changed.
 pub(super) fn changed(files: &[(&str, Option<&str>, Option<&str>)]) -> Testbed {
     let mut machine = FakeHost::ready();
