@@ -68,12 +68,17 @@ fn refused(look: &Look<'_>) -> Vec<Fault> {
     }
     let message =
         format!("the cluster at {server} cannot be accessed with {}", look.status.kubeconfig.display());
+    let advice = if reason.contains("is forbidden") {
+        "have an administrator allow this user to list Nodes, or name another kubeconfig file"
+    } else {
+        "name another kubeconfig file"
+    };
     vec![
         Fault::effect(Part::Administration, Code("doctor.kubeconfig"), message)
             .seen(reason)
             .slowness_if(look.status.is_cluster_slow)
             .advise(
-                Step::decision("name another kubeconfig file")
+                Step::decision(advice)
                     .running("kubewright doctor --kubeconfig FILE")
                     .with_placeholders(&["FILE"]),
             ),
