@@ -13,7 +13,6 @@ use crate::cli::names;
 use crate::commands::Failure;
 use crate::commands::cluster::Output;
 use crate::commands::cluster::operator::Terminal;
-use crate::commands::cluster::story::Story;
 
 impl<'a> RestoreOperator for Terminal<'a> {
     type Backup = Fetched<'a>;
