@@ -57,8 +57,9 @@ pub(crate) async fn prevent_empty_etcd_cluster(
     if !is_told && !has_others(host, &site).await {
         return Ok(manifest);
     }
-    let arguments = [(STATE, EXISTING)];
-    Ok(Manifest::parse(&manifest, Component::Etcd).map_or(manifest, |new| new.with_arguments(&arguments)))
+    // A restored manifest that has the argument stays as it is, with its comments.
+    let new = Manifest::parse(&manifest, Component::Etcd).filter(|new| new.argument(STATE) != Some(EXISTING));
+    Ok(new.map_or(manifest, |new| new.with_arguments(&[(STATE, EXISTING)])))
 }
 
 /// Whether a manifest equals the planned one, apart from `--initial-cluster-state=existing`.
