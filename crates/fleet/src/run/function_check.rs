@@ -180,11 +180,14 @@ impl Fleet<'_> {
     ) -> Result<ClusterFunction, FleetError> {
         let unconnected = || FleetError::unfit(member, "it is not connected", None);
         let member = self.connections.get(member).ok_or_else(unconnected)?;
-        on_event(&member.name, HostEvent::Batch(&format!("{CHECKING} on all nodes")));
         let former = |node: &Connection| before.0.get(&node.name).cloned().unwrap_or_default();
         let check = |node: &&Connection| {
-            let on_event = |event: &Value| on_event(&node.name, HostEvent::Event(event));
-            NodeCheck::new(member, node, RECOVERY_TIMEOUT).compare(&former(node), &on_event)
+            on_event(&node.name, HostEvent::Activity(CHECKING));
+            let checked = NodeCheck::new(member, node, RECOVERY_TIMEOUT)
+                .compare(&former(node), &|event| on_event(&node.name, HostEvent::Event(event)));
+            let has_passed = checked.as_ref().is_ok_and(|(_, it)| *it == FunctionFindings::default());
+            on_event(&node.name, HostEvent::Batch(if has_passed { "passed" } else { "not passed" }));
+            checked
         };
         let nodes = self.connected(&self.present_nodes());
         let checked =

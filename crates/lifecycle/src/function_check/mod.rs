@@ -54,6 +54,9 @@ pub const STEADY_TIMEOUT: Duration = Duration::from_secs(20);
 /// The timeout after the control plane was stopped. A kubelet then waits for up to a minute before it watches Pods again, and as long
 /// again before it lists them. After several stops in a row, a healthy cluster needs nearly three minutes.
 pub const RECOVERY_TIMEOUT: Duration = Duration::from_mins(5);
+/// The timeout for a DaemonSet of which nothing earlier is known. Its Pod may have crashed until kube-proxy worked, and the kubelet
+/// then delays the fourth restart by 80 seconds.
+const BACK_OFF_TIMEOUT: Duration = Duration::from_mins(2);
 /// The timeout for a probe that a network policy may deny, unless it has worked before.
 const DENIED_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -114,7 +117,10 @@ impl<'a> FunctionCheck<'a> {
                 (_, _, Some(Works)) => self.timeout,
                 // A Pod never starts at the first attempt, and the change may have repaired the node.
                 (_, Fails(_), Some(Fails(_))) if *function == Function::PodStart => STEADY_TIMEOUT,
-                (Kept, Fails(_), _) if is_past_unknown => STEADY_TIMEOUT,
+                (Kept, Fails(_), _) if is_past_unknown => match function {
+                    Function::DaemonSet(_) => BACK_OFF_TIMEOUT,
+                    _ => STEADY_TIMEOUT,
+                },
                 (Kept, ..) | (Required, _, Some(Fails(_) | MayBeDenied(_))) => Duration::ZERO,
                 (Required, Unknown(_), _) if self.before.is_none() => Duration::ZERO,
                 (Required, MayBeDenied(_), _) => DENIED_TIMEOUT,

@@ -266,6 +266,14 @@ fn the_other_parts_of_the_verdict_count_only_if_they_worked_before() {
 }
 
 #[test]
+fn after_a_restore_a_daemon_set_gets_the_time_of_its_back_off() {
+    let (unknown, fails) = (FunctionReport::default(), Fails("x".into()));
+    let check = FunctionCheck::after_change(RECOVERY_TIMEOUT, &unknown);
+    assert_eq!(check.timeout_of(&Function::DaemonSet("a/b".into()), &fails), Duration::from_mins(2));
+    assert_eq!(check.timeout_of(&Function::NodeReady, &fails), STEADY_TIMEOUT);
+}
+
+#[test]
 fn the_wait_for_webhooks_does_not_use_up_the_time_of_the_pod() {
     let report = |function, outcome| FunctionReport::from_iter([(function, outcome)]);
     let before = report(Function::Webhooks, Works).or(&report(Function::PodStart, Works));
