@@ -1,6 +1,6 @@
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
-kubernetesVersion: v1.37.4
+kubernetesVersion: v1.38.0
 network: flannel
 
 # Gives the kubelets certificates that metrics-server can verify.

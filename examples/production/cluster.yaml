@@ -1,8 +1,8 @@
 # Three control-plane nodes and two workers. This file and those that it names are enough to get the cluster back.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
-kubernetesVersion: v1.37.4
-bundle: kubernetes-v1.37.4-amd64.bundle
+kubernetesVersion: v1.38.0
+bundle: kubernetes-v1.38.0-amd64.bundle
 endpoint: proxy
 network: flannel
 

@@ -10,8 +10,8 @@ pub const RELEASES: &[Facts] = &[
 ];
 /// [`NEWEST`] as a literal, for `concat!`.
 #[macro_export]
-macro_rules! newest { () => { "v1.37.4" } }
+macro_rules! newest { () => { "v1.38.0" } }
 /// The version of the newest release that is no candidate.
 pub const NEWEST: &str = newest!();
 /// The version of the release before it.
-pub const PREVIOUS: &str = "v1.36.8";
+pub const PREVIOUS: &str = "v1.37.4";

@@ -19,7 +19,7 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("upgrade-times", upgrade_times::FLAGS, upgrade_times::run)
         .about("clusters upgraded by kubeadm and Kubewright in turn, while a client writes")
         .results("Upgrades")
-        .example("--from v1.36.8 --pairs 1"),
+        .example("--from v1.37.4 --pairs 1"),
     Command::campaign("whole-clusters", whole_clusters::FLAGS, whole_clusters::run)
         .about("the time to create, upgrade, change and restore five nodes, beside kubeadm or a floor, while a client writes")
         .time("90 min")
@@ -92,7 +92,7 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("multi-version-upgrade", cluster_file::multi_version_upgrade::FLAGS, cluster_file::multi_version_upgrade::run)
         .about("`cluster apply` upgrades over several minor versions while a client writes")
         .time("30 min")
-        .example("--releases v1.36.8,v1.37.4"),
+        .example("--releases v1.37.4,v1.38.0"),
     Command::campaign("add-ons", add_ons::FLAGS, add_ons::run)
         .about("real charts and manifests give the same objects as with Helm and kubectl; the time and memory of their plan")
         .results("Add-ons")

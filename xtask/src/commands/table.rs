@@ -55,7 +55,7 @@ pub const COMMANDS: &[Command] = &[
     Command::new("upstream", upstream::FLAGS, upstream::run)
         .about("take over a release of Kubernetes, or pin another version of a project")
         .takes("[VERSION | PROJECT VERSION]")
-        .example("v1.38.0"),
+        .example("v1.39.0"),
     Command::new("network-manifest", network_manifest::FLAGS, network_manifest::run)
         .about("take over another version of a Pod network's manifest, or its digest")
         .takes("flannel VERSION | calico VERSION FILE")

@@ -19,8 +19,10 @@ pub enum Practice {
     PatchesKubeProxy,
     /// Preflight warns about container runtimes that cannot report their cgroup driver.
     ChecksRuntimeVersion,
-    /// That warning announces the demand for 1.37. The other releases say 1.38.
+    /// That warning announces the demand for 1.37. 1.35 and 1.37 say 1.38.
     AnnouncesRuntimeDemandEarly,
+    /// That warning names no release.
+    LeavesRuntimeDemandOpen,
     /// The kube-proxy mode is always set explicitly, and the deprecated mode causes a warning.
     WritesProxyMode,
     /// kube-proxy may bind to all addresses of either family, whatever the family of the API server.
@@ -89,6 +91,7 @@ impl Practice {
             | Self::MigratesToConfiguredCoreDns
             | Self::ComparesEtcd
             | Self::LooksForGetent
+            | Self::LeavesRuntimeDemandOpen
             | Self::NamesMinimumVersion
             | Self::LimitsSubordinateIds => 38..=EVER,
         }

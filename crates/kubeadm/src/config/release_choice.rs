@@ -188,7 +188,7 @@ mod tests {
         host.says("KubeletVersion", older());
         let nothing = ReleaseInputs::default;
         // During an upgrade, kubeadm is new while the kubelet is still old.
-        check(&host, CalledAs::Kubeadm, nothing(), (37, Rule::Newest));
+        check(&host, CalledAs::Kubeadm, nothing(), (38, Rule::Newest));
         check(&host, CalledAs::Kubewright, nothing(), (35, Rule::Kubelet));
         let wanted = || ReleaseInputs { kubernetes_version: Some("v1.35.4".into()), ..nothing() };
         check(&host, CalledAs::Kubeadm, wanted(), (35, Rule::Flag));
@@ -218,8 +218,8 @@ mod tests {
     }
 
     #[test]
-    fn a_later_patch_and_the_release_after_a_candidate_get_the_data_of_their_minor_version() {
-        for (version, minor) in [("v1.37.4", 37), ("v1.38.0", 38)] {
+    fn later_patch_releases_get_the_data_of_their_minor_version() {
+        for (version, minor) in [("v1.37.9", 37), ("v1.38.3", 38)] {
             let mut host = FakeHost::ready();
             let flag = ReleaseInputs { kubernetes_version: Some(version.into()), ..ReleaseInputs::default() };
             let by_flag = choose(&host, CalledAs::Kubeadm, &flag).unwrap();

@@ -65,8 +65,8 @@ pub enum Check {
     Runtime,
     /// The container runtime is new enough for the kubelet.
     RuntimeVersion {
-        /// The Kubernetes release in which the kubelet will require the newer runtime.
-        required_in: KubernetesVersion,
+        /// The release in which the kubelet will require the newer runtime, in the words of the warning.
+        required_in: &'static str,
     },
     /// Swap is off.
     Swap,

@@ -2,7 +2,7 @@
 
 use cluster::api::internal::{Arg, Etcd, InitConfiguration, JoinConfiguration, NodeRegistration};
 use cluster::api::ip::{Subnet, parse_ip};
-use cluster::api::version::{KubernetesVersion, minimum_kubelet_version};
+use cluster::api::version::minimum_kubelet_version;
 use cluster::artifacts::{arguments, layout};
 use cluster::ports;
 use cluster::release::{Practice, Release};
@@ -118,8 +118,14 @@ pub fn upgrade(release: &Release) -> Vec<Check> {
 
 fn runtime_version(release: &Release) -> Option<Check> {
     let checks = release.does(Practice::ChecksRuntimeVersion);
-    let minor = if release.does(Practice::AnnouncesRuntimeDemandEarly) { 37 } else { 38 };
-    checks.then(|| Check::RuntimeVersion { required_in: KubernetesVersion::new(1, minor, 0) })
+    let required_in = if release.does(Practice::LeavesRuntimeDemandOpen) {
+        "a future release"
+    } else if release.does(Practice::AnnouncesRuntimeDemandEarly) {
+        "1.37"
+    } else {
+        "1.38"
+    };
+    checks.then_some(Check::RuntimeVersion { required_in })
 }
 
 fn control_plane(config: &InitConfiguration) -> Vec<Check> {
@@ -225,5 +231,19 @@ fn host_of(endpoint: &str) -> Option<&str> {
     match host.strip_prefix('[') {
         Some(bracketed) => bracketed.strip_suffix(']'),
         None => (!host.contains(':')).then_some(host),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_release_has_its_own_date_for_newer_runtimes() {
+        let date = |minor| match runtime_version(Release::nearest(minor)) {
+            Some(Check::RuntimeVersion { required_in }) => required_in,
+            _ => "",
+        };
+        assert_eq!([34, 35, 36, 37, 38].map(date), ["", "1.38", "1.37", "1.38", "a future release"]);
     }
 }

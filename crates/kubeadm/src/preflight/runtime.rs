@@ -5,7 +5,6 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use cluster::api::version::KubernetesVersion;
 use cri::{Detail, Error, Failure, Limits, Runtime, RuntimeConfig, Status};
 use host::{Explain, Observe};
 
@@ -64,7 +63,7 @@ pub(super) fn check(host: &dyn Observe, answers: &RuntimeAnswers) -> Option<Prob
 pub(super) fn check_version(
     host: &dyn Observe,
     answers: &RuntimeAnswers,
-    required_in: &KubernetesVersion,
+    required_in: &str,
 ) -> Option<Problem> {
     let answers = match &answers.0 {
         Ok(answers) => answers,
@@ -75,9 +74,8 @@ pub(super) fn check_version(
         Ok(None) => Some(
             Problem::warning(format!(
                 "You must update your container runtime to a version that supports the CRI method RuntimeConfig. \
-                 Falling back to using cgroupDriver from kubelet config will be removed in {}.{}. For more \
-                 information, see https://git.k8s.io/enhancements/keps/sig-node/4033-group-driver-detection-over-cri",
-                required_in.major, required_in.minor
+                 Falling back to using cgroupDriver from kubelet config will be removed in {required_in}. For more \
+                 information, see https://git.k8s.io/enhancements/keps/sig-node/4033-group-driver-detection-over-cri"
             ))
             .fixed_by("install containerd 2.0 or later, or CRI-O 1.28 or later"),
         ),
@@ -141,7 +139,7 @@ mod tests {
     use crate::testbed::fake_host::{FakeHost, runtime};
 
     fn version(answers: &RuntimeAnswers) -> Option<Problem> {
-        check_version(&FakeHost::ready(), answers, &KubernetesVersion::new(1, 38, 0))
+        check_version(&FakeHost::ready(), answers, "1.38")
     }
 
     fn slow(call: Call) -> Error {

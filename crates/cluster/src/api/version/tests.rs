@@ -139,5 +139,5 @@ fn control_planes_more_than_one_minor_version_back_are_refused() {
     );
     assert_eq!(check("v1.36.3", "1.38.0-alpha.1"), Ok(()));
     assert!(check("v1.35.3", "1.38.0-alpha.1").is_err());
-    assert_eq!(minimum_kubelet_version(&Release::newest().version), KubernetesVersion::new(1, 34, 0));
+    assert_eq!(minimum_kubelet_version(&KubernetesVersion::new(1, 37, 4)), KubernetesVersion::new(1, 34, 0));
 }

@@ -129,8 +129,11 @@ impl Made {
                 path: path.clone(),
                 content: text.clone().into(),
             };
-            let patches =
-                Patches::parse("WORK/patches", case.patches.iter().map(file).collect(), Release::newest())?;
+            let patches = Patches::parse(
+                "WORK/patches",
+                case.patches.iter().map(file).collect(),
+                Release::nearest(super::RECORDED_MINOR),
+            )?;
             self.patch_log.extend(patches.report.log());
             self.patches = Some(patches);
         }

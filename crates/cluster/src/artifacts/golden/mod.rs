@@ -9,3 +9,6 @@ mod made;
 mod setup;
 
 pub(super) use setup::cluster;
+
+/// The release of kubeadm that has written the cases.
+const RECORDED_MINOR: u64 = 37;

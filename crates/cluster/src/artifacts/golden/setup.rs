@@ -64,7 +64,7 @@ impl Setup {
 /// The default configuration of a cluster.
 pub(in crate::artifacts) fn cluster() -> ClusterConfiguration {
     ClusterConfiguration {
-        release: Release::newest(),
+        release: Release::nearest(super::RECORDED_MINOR),
         component_configs: ComponentConfigs::default(),
         etcd: Etcd::Local(LocalEtcd { data_dir: "/var/lib/etcd".into(), ..LocalEtcd::default() }),
         networking: Networking {

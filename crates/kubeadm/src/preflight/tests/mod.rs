@@ -5,7 +5,7 @@ mod mistakes;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
-use cluster::api::internal::JoinConfiguration;
+use cluster::api::internal::{InitConfiguration, JoinConfiguration};
 use cluster::api::proxies::ProxyEnvironment;
 use cluster::api::{Documents, JoinDraft};
 use cluster::release::Release;
@@ -17,7 +17,7 @@ use super::names::{all_kinds, code_of, nearest};
 use super::runtime::RuntimeAnswers;
 use super::{Check, Exemptions, IgnoredChecks, PreflightError, View, checks, run};
 use crate::context::finding::{CheckName, Finding, Severity};
-use crate::testbed::configuration::{INIT, facts, init, policy};
+use crate::testbed::configuration::{self, INIT, facts, policy};
 use crate::testbed::fake_host::{FakeHost, lines, output, runtime, shown};
 
 const EXTERNAL_ETCD: &str = "
@@ -39,6 +39,17 @@ discovery:
     token: abcdef.0123456789abcdef
     unsafeSkipCAVerification: true
 ";
+
+/// The release of kubeadm whose output is in `testdata`.
+fn recorded() -> &'static Release {
+    Release::nearest(37)
+}
+
+fn init(yaml: &str) -> InitConfiguration {
+    let mut config = configuration::init(yaml);
+    config.cluster.release = recorded();
+    config
+}
 
 fn join(yaml: &str) -> JoinConfiguration {
     let documents = Documents::parse("join.yaml", yaml).unwrap();
@@ -104,15 +115,12 @@ fn what_init_finds_is_what_the_reference_finds() {
 
 #[test]
 fn what_join_finds_is_what_the_reference_finds() {
-    assert_eq!(
-        written(&checks::join(&join(JOIN), Release::newest()), &[]),
-        include_str!("../testdata/join.txt")
-    );
+    assert_eq!(written(&checks::join(&join(JOIN), recorded()), &[]), include_str!("../testdata/join.txt"));
 }
 
 #[test]
 fn ignored_errors_become_warnings_where_they_come_up() {
-    let checks = checks::join(&join(JOIN), Release::newest());
+    let checks = checks::join(&join(JOIN), recorded());
     assert_eq!(written(&checks, &["all"]), include_str!("../testdata/join-all-ignored.txt"));
 }
 
@@ -121,7 +129,7 @@ fn a_machine_that_is_ready_passes() {
     let host = FakeHost::ready();
     let runtime = runtime();
     let view = View::new(&host, &runtime);
-    for checks in [checks::root(), checks::init(&init(INIT)), checks::join(&join(JOIN), Release::newest())] {
+    for checks in [checks::root(), checks::init(&init(INIT)), checks::join(&join(JOIN), recorded())] {
         assert_eq!(shown(&run(&checks, &view, &IgnoredChecks::default())), Vec::<String>::new());
     }
 }
@@ -233,13 +241,13 @@ fn a_joining_worker_checks_its_files_and_the_way_to_the_api_server() {
         "HTTPProxy",
         "FileContent--proc-sys-net-ipv4-ip_forward",
     ];
-    assert_eq!(names(&checks::join(&join(JOIN), Release::newest())), expected);
+    assert_eq!(names(&checks::join(&join(JOIN), recorded())), expected);
 }
 
 #[test]
 fn the_forwarding_a_joining_node_needs_follows_from_the_endpoint() {
     let check = |endpoint: &str, expected: &[&str]| {
-        let names = names(&checks::join(&join(&JOIN.replace("10.1.2.9:6443", endpoint)), Release::newest()));
+        let names = names(&checks::join(&join(&JOIN.replace("10.1.2.9:6443", endpoint)), recorded()));
         assert_eq!(names[names.len() - expected.len()..], *expected, "{endpoint}");
     };
     check("'[fd00::9]:6443'", &["HTTPProxy", "FileContent--proc-sys-net-ipv6-conf-default-forwarding"]);
@@ -248,7 +256,7 @@ fn the_forwarding_a_joining_node_needs_follows_from_the_endpoint() {
 
 #[test]
 fn a_joining_control_plane_needs_no_free_ca_and_checks_the_rest_later() {
-    let node = checks::join(&join(&format!("{JOIN}controlPlane: {{}}\n")), Release::newest());
+    let node = checks::join(&join(&format!("{JOIN}controlPlane: {{}}\n")), recorded());
     assert!(!names(&node).contains(&"FileAvailable--etc-kubernetes-pki-ca.crt".to_owned()));
     let later = checks::join_control_plane(&init(INIT), SharedCertificates::Copied);
     let names = names(&later);
@@ -293,7 +301,7 @@ fn checks_are_found_by_the_names_that_people_give() {
     for name in ["Port", "Port-", "FileAvailable-etc-kubernetes-kubelet.conf", "Swapp", ""] {
         check(name, None);
     }
-    let nearest = |name: &str| nearest(name, &checks::join(&join(JOIN), Release::newest()));
+    let nearest = |name: &str| nearest(name, &checks::join(&join(JOIN), recorded()));
     assert_eq!(nearest("Swapp").as_deref(), Some("Swap"));
     assert_eq!(nearest("ip_forward").as_deref(), Some("FileContent--proc-sys-net-ipv4-ip_forward"));
     let path = "FileAvailable--etc-kubernetes-kubelet.conf";
@@ -303,7 +311,7 @@ fn checks_are_found_by_the_names_that_people_give() {
 
 #[test]
 fn upgrades_look_at_what_the_next_kubelet_needs() {
-    assert_eq!(names(&checks::upgrade(Release::newest())), ["SystemVerification", "ContainerRuntimeVersion"]);
+    assert_eq!(names(&checks::upgrade(recorded())), ["SystemVerification", "ContainerRuntimeVersion"]);
 }
 
 #[test]

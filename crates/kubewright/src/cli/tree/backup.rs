@@ -127,7 +127,7 @@ pulled; without a registry, run 'bundle load' first.
 
 The exit status is 0 if the rehearsal has passed, 1 if it has failed, and 2 if it could not run."#,
     )
-    .example("  {program} upgrade rehearse v1.37.4")
+    .example("  {program} upgrade rehearse v1.38.0")
     .offered(OURS);
 
 pub const CLUSTER_BACKUP: Command = Command::run(

@@ -70,7 +70,7 @@ mod tests {
         check("v1.36.8", "1.36", Some("v1.36.8"));
         check("1.36.8", "1.36", Some("v1.36.8"));
         check("v1.37.0-rc.1", "1.37", Some("v1.37.0-rc.1"));
-        check("", "1.37", None);
+        check("", "1.38", None);
         for minor in ["v1.36", "1.36", "stable-1.36"] {
             check(minor, "1.36", None);
         }
@@ -80,7 +80,7 @@ mod tests {
     fn what_is_not_supported_is_refused() {
         for named in ["v1.20.1", "v1.99", "v1", "latest", "stable", "v1.x"] {
             let refused = format!("{:?}", WantedRelease::parse(named).unwrap_err());
-            assert!(refused.contains("1.37"), "{named}: {refused}");
+            assert!(refused.contains("1.38"), "{named}: {refused}");
         }
     }
 }
