@@ -168,7 +168,7 @@ fn strictness_text(problems: &[Problem]) -> Option<String> {
 /// kubeadm's message for a type that its decoder does not know.
 pub(super) fn not_registered_text(gvk: &GroupVersionKind) -> String {
     format!(
-        "no kind {} is registered for version {} in scheme \"pkg/runtime/scheme.go:111\"",
+        "no kind {} is registered for version {} in scheme \"pkg/runtime/scheme.go:110\"",
         quote(&gvk.kind),
         quote(&gvk.api_version())
     )

@@ -170,7 +170,7 @@ impl WarningCode {
             Self::IpvsDeprecated => "kubeproxy.go:144",
             Self::ResolverUnknown => "kubelet_unix.go:41",
             Self::CertificateValidity => "validation.go:79",
-            Self::SiteLocalSubnet => "validation.go:462",
+            Self::SiteLocalSubnet => "validation.go:465",
             Self::EndpointPort | Self::ProxyPort => "endpoint.go:56",
             Self::DeprecatedFeatureGate => "features.go:141",
             Self::DeprecatedVersion => "common.go:102",
