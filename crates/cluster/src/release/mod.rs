@@ -62,6 +62,11 @@ impl Release {
         RELEASES.iter().rfind(|release| !release.is_candidate()).unwrap_or_else(Self::last)
     }
 
+    /// The oldest release. It accepts the oldest kubelets, so it judges a host whose cluster is not known yet.
+    pub fn oldest() -> &'static Self {
+        &RELEASES[0]
+    }
+
     /// The last release that this program knows, also if it is a candidate.
     pub fn last() -> &'static Self {
         &RELEASES[RELEASES.len() - 1]

@@ -122,7 +122,7 @@ fn kubelet(look: &Look<'_>) -> Fact {
         Ok(version) => CheckResult::Text(version.to_string()),
         Err(_) => CheckResult::Unknown,
     };
-    let minimum = minimum_kubelet_version(&Release::newest().version);
+    let minimum = minimum_kubelet_version(&Release::oldest().version);
     let version = look.find(&[Check::KubeletVersion { control_plane: None, minimum }]);
     let service = look.find(&[Check::Service { name: "kubelet", label: "kubelet" }]);
     Fact::new("kubelet", found)

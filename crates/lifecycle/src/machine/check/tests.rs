@@ -128,6 +128,15 @@ fn packages_that_are_not_held_are_noted() {
 }
 
 #[test]
+fn the_kubelet_of_every_supported_cluster_is_accepted() {
+    for (version, is_too_old) in [("1.30.9", true), ("1.33.4", false), ("1.34.3", false)] {
+        let mut host = FakeHost::ready();
+        host.says("KubeletVersion", output(true, &format!("Kubernetes v{version}\n")));
+        assert_eq!(fact(&host, "kubelet").1 == HostReadiness::Fix, is_too_old, "{version}");
+    }
+}
+
+#[test]
 fn a_worker_needs_less_than_a_control_plane() {
     let mut host = FakeHost::ready();
     host.facts.processors = 1;
