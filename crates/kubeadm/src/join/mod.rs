@@ -286,10 +286,12 @@ impl<'a> Join<'a> {
                 .await
                 .map_err(|source| JoinError::ClusterState { phase: "kubelet-start", source })?;
         }
-        if self.selection.includes("preflight") && context.does(Difference::ComparesWithOtherNodes) {
+        if self.selection.includes("preflight") {
             let ignored = &self.config.node_registration.ignore_preflight_errors;
             run_checks::kubelet_for_cluster(*context, &discovered.cluster, ignored)?;
-            joining_machine::warn(*context, client, node_name, ignored).await?;
+            if context.does(Difference::ComparesWithOtherNodes) {
+                joining_machine::warn(*context, client, node_name, ignored).await?;
+            }
         }
         Ok(())
     }

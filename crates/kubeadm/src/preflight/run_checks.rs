@@ -4,10 +4,10 @@ use cluster::api::internal::{
     Etcd, ExternalEtcd, InitConfiguration, JoinConfiguration, NodeRegistration, ResetConfiguration,
 };
 use cluster::api::proxies::ProxyEnvironment;
-use cluster::api::version::KubernetesVersion;
+use cluster::api::version::minimum_kubelet_version;
 use cluster::artifacts::kubeconfig::{Credentials, Kubeconfig};
 use cluster::kube::{ApiError, Client, Connection};
-use cluster::release::Practice;
+use cluster::release::{Practice, Release};
 use cri::Limits;
 
 use crate::context::event::{Notice, Warning, WarningPrefix};
@@ -66,6 +66,13 @@ pub async fn join(
 ) -> Result<(), PreflightError> {
     let registration = &config.node_registration;
     let mut list = windows::checks(context.host, checks::join(config, context.release));
+    for check in &mut list {
+        if let Check::KubeletVersion { minimum, .. } = check
+            && !context.rule.is_choice()
+        {
+            *minimum = minimum_kubelet_version(&Release::oldest().version);
+        }
+    }
     if context.does(Difference::MakesMoreChecks) {
         list.extend(extra::join(registration, context.release));
     }
@@ -73,15 +80,19 @@ pub async fn join(
     gate(context, &registration.cri_socket, ignored, list, exempt, None).await
 }
 
-/// Checks that the kubelet of a joining node is not newer than the control plane.
+/// Checks that the kubelet of a joining node suits the version of the cluster, which is known only after discovery.
 pub fn kubelet_for_cluster(
     context: Context<'_>,
     config: &InitConfiguration,
     ignored: &[String],
 ) -> Result<(), PreflightError> {
-    let control_plane = Some(config.cluster.kubernetes_version.clone());
-    // The oldest version was checked before discovery.
-    let minimum = KubernetesVersion::new(0, 0, 0);
+    let version = &config.cluster.kubernetes_version;
+    let control_plane = context.does(Difference::ComparesWithOtherNodes).then(|| version.clone());
+    // A release that the user has chosen had its minimum checked before discovery.
+    if control_plane.is_none() && context.rule.is_choice() {
+        return Ok(());
+    }
+    let minimum = minimum_kubelet_version(&context.release_for(version).version);
     tell_objections(context, ignored, &[Check::KubeletVersion { control_plane, minimum }])
 }
 
@@ -249,7 +260,23 @@ mod tests {
     use super::*;
     use crate::CalledAs;
     use crate::testbed::Testbed;
-    use crate::testbed::fake_host::FakeHost;
+    use crate::testbed::configuration::{self, INIT};
+    use crate::testbed::fake_host::{FakeHost, output};
+
+    #[test]
+    fn the_version_of_the_cluster_decides_how_old_a_joining_kubelet_may_be() {
+        for called_as in [CalledAs::Kubeadm, CalledAs::Kubewright] {
+            for (cluster, is_accepted) in [("v1.34.3", true), ("v1.37.0", true), ("v1.38.0", false)] {
+                let mut testbed = Testbed::new(FakeHost::ready());
+                testbed.called_as = called_as;
+                testbed.machine.says("KubeletVersion", output(true, "Kubernetes v1.34.3\n"));
+                let mut config = configuration::init(INIT);
+                config.cluster.kubernetes_version = cluster.into();
+                let (checked, _) = testbed.run(async |context| kubelet_for_cluster(context, &config, &[]));
+                assert_eq!(checked.is_ok(), is_accepted, "{cluster}");
+            }
+        }
+    }
 
     #[test]
     fn only_as_kubewright_names_that_no_check_has_are_warned_of() {
