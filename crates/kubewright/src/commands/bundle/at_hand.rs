@@ -9,8 +9,8 @@ use kubeadm::actions::bundled;
 
 use super::file_name;
 
-/// The version and the bundle for a new cluster file: the `named` bundle, or else the latest patch release of the default minor
-/// version whose bundle lies beside that file. Without either, the default version and no bundle.
+/// The version and the bundle for a new cluster file: the `named` bundle, or else the latest supported release
+/// whose bundle lies beside that file. Without either, the default version and no bundle.
 pub fn release_at_hand(host: &dyn Observe, cluster_file: &Path, named: &str) -> (String, Option<String>) {
     let (version, bundle) = if named.is_empty() {
         let names = host.list(&Path::new(".").join(cluster_file).with_file_name(""));
@@ -25,15 +25,13 @@ pub fn release_at_hand(host: &dyn Observe, cluster_file: &Path, named: &str) -> 
 }
 
 fn latest<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
-    let minor = Release::newest().version.minor;
-    let patch = |name: &str| {
+    let supported = Release::oldest().version.minor..=Release::newest().version.minor;
+    let numbers = |name: &str| {
         let tag = name.split('-').nth(1).filter(|tag| file_name(tag) == name)?;
-        tag.parse()
-            .ok()
-            .filter(|version: &KubernetesVersion| version.minor == minor)
-            .map(|version| version.patch)
+        let version: KubernetesVersion = tag.parse().ok()?;
+        supported.contains(&version.minor).then_some((version.minor, version.patch))
     };
-    names.filter_map(patch).max().map(|patch| format!("v1.{minor}.{patch}"))
+    names.filter_map(numbers).max().map(|(minor, patch)| format!("v1.{minor}.{patch}"))
 }
 
 #[cfg(test)]
@@ -41,11 +39,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_bundles_of_the_default_minor_version_count() {
+    fn the_latest_bundle_of_a_supported_version_counts() {
         let minor = Release::newest().version.minor;
         let tags = [format!("v1.{minor}.2"), format!("v1.{minor}.10"), format!("v1.{}.20", minor - 1)];
         let names = tags.each_ref().map(|tag| file_name(tag));
         assert_eq!(latest(names.iter().map(String::as_str)).as_ref(), Some(&tags[1]));
+        assert_eq!(latest([names[2].as_str(), &file_name("v1.99.0")].into_iter()).as_ref(), Some(&tags[2]));
         assert_eq!(latest(["kubernetes", &format!("{}.part", names[0])].into_iter()), None);
     }
 }
