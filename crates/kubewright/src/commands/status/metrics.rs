@@ -30,8 +30,8 @@ pub(super) fn metrics(diagnosis: &Diagnosis, now: Timestamp) -> String {
         "The notes that `kubewright doctor` reports.",
         one((diagnosis.causes.len() - errors) as i64),
     );
-    // Without a kubeconfig, as on a worker, no API server was asked.
-    if found.server.is_some() {
+    // A worker has no kubeconfig, so no API server was asked.
+    if found.server.is_some() || found.has_control_plane {
         metric("api_up", "Whether the API server responds.", one(found.cluster.is_ok().into()));
     }
     if let Ok(view) = &found.cluster {
