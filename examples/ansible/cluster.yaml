@@ -24,7 +24,7 @@
 
     - block:
         - name: Install the container runtime, the kubelet and what else a node needs
-          ansible.builtin.command: "kubewright node prepare -o json {{ prepare_options | default('') }}"
+          ansible.builtin.command: "kubewright node prepare -o json --kubernetes-version {{ kubernetes_version | default('v1.38.0') }} {{ prepare_options | default('') }}"
           register: prepared
           changed_when: (prepared.stdout_lines | last | from_json).report.changed
           no_log: true
