@@ -61,7 +61,7 @@ impl BackupOrder {
             .filter(|(wanted, found)| wanted != found);
         let mut changes: Vec<Altered> = differing.map(|(wanted, (_, from))| altered(wanted, from)).collect();
         if !has_timers && changes.is_empty() {
-            changes.extend(values(&self.settings).into_iter().take(1).map(|it| altered(it, None)));
+            changes.push(altered(("timers", Some("up to date".into())), Some("missing or outdated".into())));
         }
         let Place { credentials, trust, .. } = &present.place;
         let [from, to] = [read_key(host, &present.key).ok(), BackupKey::parse(&self.key).ok()]
@@ -136,5 +136,18 @@ mod tests {
         };
         assert_eq!(differs(Vec::new()), [true, true]);
         assert_eq!(differs(vec!["key".into()]), [false, true]);
+    }
+
+    #[test]
+    fn a_schedule_without_todays_timers_still_has_its_target() {
+        let mut machine = FakeHost::ready();
+        machine.file("/var/lib/kubewright/backup/settings.json", SCHEDULE);
+        let testbed = Testbed::new(machine);
+        let (changes, _) = testbed.run(async |context| {
+            let settings = Schedule::main(context).unwrap().unwrap().settings(context);
+            let missing = ["key", "credentials", "trust"].map(String::from).into();
+            BackupOrder { settings, missing, ..BackupOrder::default() }.compare(context).unwrap()
+        });
+        assert_eq!(Vec::from_iter(changes.iter().map(|change| &change.name)), ["backup.timers"]);
     }
 }
